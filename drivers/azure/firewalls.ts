@@ -1,9 +1,9 @@
 /** The rules of the cluster's network security groups, one in front of each region's network. */
-import type { Firewalls, PlannedMachine, RuleChange } from '../../src/provision/firewall.ts';
+import { type Firewalls, type PlannedMachine, type PlannedPlace, type RuleChange, ruleChangeOf } from '../../src/provision/firewall.ts';
 import { AzureApi, type AzurePorts } from './api.ts';
-import { putSecurityGroup, readSecurityGroup } from './network.ts';
+import { compareGroup, putSecurityGroup, readSecurityGroup, rulesIn } from './network.ts';
 import type { AzureOptions } from './options.ts';
-import { RULE_LIMITS, securityRules } from './rules.ts';
+import { allowedBy, RULE_LIMITS, securityRules } from './rules.ts';
 
 export function createFirewalls(options: AzureOptions, ports: AzurePorts = {}): Firewalls {
   let opened: Promise<AzureApi> | undefined;
@@ -13,21 +13,29 @@ export function createFirewalls(options: AzureOptions, ports: AzurePorts = {}): 
       opened ??= AzureApi.open(options, ports);
       await (await opened).lookIn(region, (api, limit) => readSecurityGroup(api, cluster, region, limit), signal);
     },
+    async compare(cluster, places, _recorded, signal): Promise<RuleChange[]> {
+      opened ??= AzureApi.open(options, ports);
+      const changes: RuleChange[] = [];
+      for (const place of places) {
+        const group = await readSecurityGroup(await opened, cluster, place.region, signal);
+        const difference = compareGroup(group, desiredIn(place));
+        const before = allowedBy(rulesIn(group));
+        const after = allowedBy(difference.rules);
+        const missing = [...after].filter((rule) => !before.has(rule));
+        const surplus = [...before].filter((rule) => !after.has(rule));
+        // A rule may also differ only in the machines that it applies to.
+        const isFlat = missing.length + surplus.length > 0;
+        changes.push(ruleChangeOf(place.region, [isFlat ? { ...difference, missing, surplus } : difference]));
+      }
+      return changes;
+    },
     async apply(cluster, places, _recorded, signal): Promise<RuleChange[]> {
       if (!options.firewall || places.length === 0) return [];
       opened ??= AzureApi.open(options, ports);
-      const api = await opened;
       const changes: RuleChange[] = [];
-      for (const { region, rules, managers, labelled } of places) {
-        const wanted = securityRules(rules, { managers: addressesOf(managers), labelled: addressesOf(labelled) });
-        const judgement = { all: true, keepOperators: false };
-        const { difference } = await putSecurityGroup(api, cluster, region, { wanted, judgement }, signal);
-        changes.push({
-          region,
-          added: difference.missing,
-          removed: difference.surplus,
-          foreign: difference.foreign,
-        });
+      for (const place of places) {
+        const { difference } = await putSecurityGroup(await opened, cluster, place.region, desiredIn(place), signal);
+        changes.push(ruleChangeOf(place.region, [difference]));
       }
       return changes;
     },
@@ -36,3 +44,8 @@ export function createFirewalls(options: AzureOptions, ports: AzurePorts = {}): 
 
 const addressesOf = (machines: readonly PlannedMachine[]): string[] =>
   machines.flatMap(({ privateIpv4 }) => privateIpv4 ?? []).sort();
+
+const desiredIn = ({ rules, managers, labelled }: PlannedPlace): Parameters<typeof compareGroup>[1] => ({
+  wanted: securityRules(rules, { managers: addressesOf(managers), labelled: addressesOf(labelled) }),
+  judgement: { all: true, keepOperators: false },
+});

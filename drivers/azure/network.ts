@@ -131,14 +131,13 @@ export async function putSecurityGroup(
   api: AzureApi,
   cluster: ClusterTag,
   region: string,
-  { wanted, judgement }: ReturnType<typeof baseOf>,
+  desired: ReturnType<typeof baseOf>,
   signal: AbortSignal,
 ): Promise<{ id: string; difference: RuleDifference }> {
   const id = securityGroupId(api, cluster, region);
   for (let attempt = 1; ; attempt += 1) {
     const there = await readSecurityGroup(api, cluster, region, signal);
-    const have = (there?.properties?.securityRules ?? []).map(({ name, properties }) => ({ ...properties, name }));
-    const difference = compareRules(have, wanted, judgement);
+    const difference = compareGroup(there, desired);
     if (there !== undefined && difference.missing.length + difference.surplus.length === 0) return { id, difference };
     const securityRules = difference.rules.map(({ name, ...properties }) => ({ name, properties }));
     const properties = { ...there?.properties, securityRules };
@@ -253,3 +252,11 @@ export async function removeInterface(api: AzureApi, group: string, name: string
   await api.call('networkWrite', () => nics.beginDeleteAndWait(group, `${name}-nic`, wait), signal);
   await api.call('networkWrite', () => addresses.beginDeleteAndWait(group, `${name}-ip`, wait), signal);
 }
+
+type FoundGroup = Awaited<ReturnType<typeof readSecurityGroup>>;
+
+export const rulesIn = (group: FoundGroup): RuleDifference['rules'] =>
+  (group?.properties?.securityRules ?? []).map(({ name, properties }) => ({ ...properties, name }));
+
+export const compareGroup = (group: FoundGroup, { wanted, judgement }: ReturnType<typeof baseOf>): RuleDifference =>
+  compareRules(rulesIn(group), wanted, judgement);

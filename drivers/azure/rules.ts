@@ -211,3 +211,14 @@ function textOf(rule: SecurityRule): string {
 function describeRule({ name = '', protocol, sourceAddressPrefix: from }: SecurityRule): string {
   return `${name} (${protocol}${from === undefined ? '' : ` ${from}`})`;
 }
+
+/** What the rules allow, as `tcp 22 203.0.113.7/32`. One rule of Azure has many sources. */
+export function allowedBy(rules: readonly SecurityRule[]): Set<string> {
+  const textsOf = (rule: SecurityRule): string[] => {
+    const sources = [rule.sourceAddressPrefix ?? [], rule.sourceAddressPrefixes ?? []].flat();
+    const ports = [rule.destinationPortRange ?? [], rule.destinationPortRanges ?? []].flat();
+    const blocks = sources.map((source) => (source === '*' ? '0.0.0.0/0' : canonicalCidr(source)));
+    return ports.flatMap((port) => blocks.map((block) => `${rule.protocol?.toLowerCase()} ${port} ${block}`));
+  };
+  return new Set(rules.filter(({ access }) => access === 'Allow').flatMap(textsOf));
+}

@@ -3,19 +3,30 @@
  * tag.
  */
 import { RULE_SETS } from '../../src/planning/network/rules.ts';
-import { type Firewalls, type PlannedPlace, type RuleChange, ruleSetOf } from '../../src/provision/firewall.ts';
+import { type Firewalls, type PlannedPlace, type RuleChange, ruleChangeOf, ruleSetOf } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
 import { type ApiPorts, DigitalOceanApi } from './api.ts';
 import { putFirewall, rangesOf } from './network.ts';
 import type { DigitalOceanOptions } from './options.ts';
 import type { Judgement } from './rule-owner.ts';
-import { inboundRules, RULE_LIMITS } from './rules.ts';
+import { compareRules, inboundRules, RULE_LIMITS, type RuleDifference } from './rules.ts';
 import { clusterTag, managersTag, servicesTag } from './tags.ts';
 
 export function createFirewalls(options: DigitalOceanOptions, ports: ApiPorts = {}): Firewalls {
   let opened: Promise<DigitalOceanApi> | undefined;
   return {
     limits: RULE_LIMITS,
+    async compare({ clusterId }, places, recorded, signal): Promise<RuleChange[]> {
+      opened ??= DigitalOceanApi.open(options, ports);
+      const api = await opened;
+      const scope = { dataPathPort: options.data_path_port, recorded, keepOperators: false };
+      const [firewalls, members] = await Promise.all([api.firewalls(signal), rangesOf(api, clusterId, signal)]);
+      const differences = mergeRuleSets(places).map((set) => {
+        const { name, wanted, judgement } = wantedFirewall(clusterId, set, members, scope);
+        return compareRules(firewalls.find((one) => one.name === name) ?? { inbound_rules: [] }, wanted, judgement);
+      });
+      return [ruleChangeOf('all', differences)];
+    },
     async apply({ clusterId }, places, recorded, signal): Promise<RuleChange[]> {
       if (!options.firewall || places.length === 0) return [];
       opened ??= DigitalOceanApi.open(options, ports);
@@ -42,6 +53,21 @@ function mergeRuleSets(places: readonly PlannedPlace[]): RulesOfSet[] {
   });
 }
 
+function tagsOf(clusterId: string): Record<RulesOfSet['set'], string> {
+  const tag = clusterTag(clusterId);
+  return { base: tag, managers: managersTag(clusterId), peers: tag, services: servicesTag(clusterId) };
+}
+
+function wantedFirewall(
+  clusterId: string,
+  { set, rules }: RulesOfSet,
+  members: readonly string[],
+  scope: Omit<Judgement, 'tag'>,
+): Parameters<typeof putFirewall>[1] {
+  const judgement = { ...scope, tag: clusterTag(clusterId), isForPeers: set === 'peers', isForManagers: set === 'managers' };
+  return { name: partName(clusterId, set), tag: tagsOf(clusterId)[set], wanted: inboundRules(rules, members), judgement };
+}
+
 /** Firewalls belong to the account rather than a region, so the rules of all locations form one list. */
 async function applyAll(
   api: DigitalOceanApi,
@@ -50,18 +76,13 @@ async function applyAll(
   baseScope: Omit<Judgement, 'tag'>,
   signal: AbortSignal,
 ): Promise<RuleChange> {
-  const change = { region: 'all', added: [] as string[], removed: [] as string[], foreign: [] as string[] };
   const members = await rangesOf(api, clusterId, signal);
   const tag = clusterTag(clusterId);
-  const tags = { base: tag, managers: managersTag(clusterId), peers: tag, services: servicesTag(clusterId) };
+  const tags = tagsOf(clusterId);
   const sets = mergeRuleSets(places);
-  const put = async ({ set, rules }: RulesOfSet): Promise<void> => {
-    const scope = { ...baseScope, tag, isForPeers: set === 'peers', isForManagers: set === 'managers' };
-    const entry = { name: partName(clusterId, set), tag: tags[set], wanted: inboundRules(rules, members) };
-    const difference = await putFirewall(api, { ...entry, judgement: scope }, signal);
-    change.added.push(...difference.missing);
-    change.removed.push(...difference.surplus);
-    change.foreign.push(...difference.foreign);
+  const differences: RuleDifference[] = [];
+  const put = async (set: RulesOfSet): Promise<void> => {
+    differences.push(await putFirewall(api, wantedFirewall(clusterId, set, members, baseScope), signal));
   };
   const tagged = sets.filter(({ set }) => tags[set] !== tag).map(({ set, ids }) => ({ tag: tags[set], ids }));
   // A rule that moves between firewalls briefly exists in both, so its port is never closed.
@@ -70,7 +91,7 @@ async function applyAll(
   await retag(api, clusterId, tagged, true, signal);
   for (const one of sets.filter((entry) => !isNew(entry))) await put(one);
   await retag(api, clusterId, tagged, false, signal);
-  return change;
+  return ruleChangeOf('all', differences);
 }
 
 /** Returns one rule per port, with the sources of all locations. */

@@ -1,8 +1,8 @@
 /** Applies the network plan to the cluster's security groups, and assigns groups to machines by role. */
 import type * as Sdk from '@aws-sdk/client-ec2';
 
-import type { Rule, RuleSet } from '../../src/planning/network/rules.ts';
-import type { Firewalls } from '../../src/provision/firewall.ts';
+import { RULE_SETS, type Rule, type RuleSet } from '../../src/planning/network/rules.ts';
+import { type Firewalls, type PlannedPlace, type RuleChange, ruleChangeOf, ruleSetOf } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
 import {
   applyByGroups,
@@ -14,7 +14,7 @@ import type { Ec2Ports, Ec2Region } from './api.ts';
 import { revokeRules, findGroup, requireGroup, addMissingRules } from './groups.ts';
 import type { Ec2Options } from './options.ts';
 import { Regions } from './regions.ts';
-import { RULE_LIMITS, ruleTexts } from './rules.ts';
+import { compareRules, RULE_LIMITS, ruleTexts } from './rules.ts';
 
 export function createFirewalls(options: Ec2Options, ports: Ec2Ports = {}): Firewalls {
   const regions = new Regions(options, ports);
@@ -25,11 +25,16 @@ export function createFirewalls(options: Ec2Options, ports: Ec2Ports = {}): Fire
       const Filters = [{ Name: 'group-name', Values: [partName(clusterId, 'base')] }];
       await region.describe(new region.sdk.DescribeSecurityGroupsCommand({ Filters }), signal);
     },
+    async compare({ clusterId }, places, _recorded, signal) {
+      const changes = [];
+      for (const place of places) changes.push(await compareIn(await regions.open(place.region), clusterId, place, signal));
+      return changes;
+    },
     async apply({ clusterId }, places, _recorded, signal) {
       if (!options.firewall) return [];
       const changes = [];
       for (const place of places) {
-        const vpc = place.network?.replace(/^ec2:/, '') ?? '';
+        const vpc = vpcOf(place);
         changes.push(
           await applyByGroups(place, await groupsIn(await regions.open(place.region), clusterId, vpc, signal)),
         );
@@ -37,6 +42,31 @@ export function createFirewalls(options: Ec2Options, ports: Ec2Ports = {}): Fire
       return changes;
     },
   };
+}
+
+const vpcOf = ({ network }: PlannedPlace): string => network?.replace(/^ec2:/, '') ?? '';
+
+async function compareIn(
+  region: Ec2Region,
+  clusterId: string,
+  place: PlannedPlace,
+  signal: AbortSignal,
+): Promise<RuleChange> {
+  const Filters = [
+    { Name: 'group-name', Values: RULE_SETS.map((set) => partName(clusterId, set)) },
+    { Name: 'vpc-id', Values: [vpcOf(place)] },
+  ];
+  const command = new region.sdk.DescribeSecurityGroupsCommand({ Filters });
+  const { SecurityGroups = [] } = await region.describe<Sdk.DescribeSecurityGroupsCommandOutput>(command, signal);
+  const groupOf = (set: RuleSet): Sdk.SecurityGroup =>
+    SecurityGroups.find(({ GroupName }) => GroupName === partName(clusterId, set)) ?? {};
+
+  const differences = RULE_SETS.map((set) => {
+    const { rules } = ruleSetOf(place, set);
+    const { missing, surplus, foreign } = compareRules(groupOf(set), rules, groupOf('base').GroupId ?? '');
+    return { missing: ruleTexts(missing), surplus: ruleTexts(surplus), foreign };
+  });
+  return ruleChangeOf(place.region, differences);
 }
 
 async function groupsIn(

@@ -9,6 +9,7 @@ import {
   type Firewalls,
   type PlannedPlace,
   type RuleChange,
+  ruleChangeOf,
   ruleSetOf,
 } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
@@ -27,6 +28,13 @@ const APPLY_MS = 8_000;
 export function createFirewalls(options: HetznerOptions, ports: ApiPorts = {}): Firewalls {
   return {
     limits: RULE_LIMITS,
+    async compare(cluster, places, _recorded, signal) {
+      const firewalls = await owned(new Api(options, ports, signal), 'firewall', Firewall, cluster);
+      const differences = ruleSetsOf(cluster, places).map(({ name, rules }) =>
+        compareRules(firewalls.find((one) => one.name === name)?.rules ?? [], rules, false),
+      );
+      return [ruleChangeOf('all', differences)];
+    },
     apply: async (cluster, places, _recorded, signal) =>
       options.firewall && places.length > 0 ? [await applyRules(new Api(options, ports, signal), cluster, places)] : [],
   };
@@ -40,9 +48,8 @@ async function changeFirewall(api: Api, { id }: Firewall, command: string, body:
 
 export const appliedTo = ({ applied_to }: Firewall): number[] => applied_to.flatMap(({ server }) => server?.id ?? []);
 
-async function applyRules(api: Api, cluster: ClusterTag, places: readonly PlannedPlace[]): Promise<RuleChange> {
-  const firewalls = await owned(api, 'firewall', Firewall, cluster);
-  const sets = RULE_SETS.map((set) => {
+function ruleSetsOf(cluster: ClusterTag, places: readonly PlannedPlace[]) {
+  return RULE_SETS.map((set) => {
     const parts = places.map((place) => ruleSetOf(place, set));
     const rules = firewallRules(parts.flatMap((part) => part.rules));
     const isApplied = set === 'base' || rules.length > 0;
@@ -51,6 +58,11 @@ async function applyRules(api: Api, cluster: ClusterTag, places: readonly Planne
     const turn = set === 'base' ? 1 : isApplied ? 0 : 2;
     return { name: partName(cluster.clusterId, set), rules, ids: new Set(ids), turn };
   }).sort((a, b) => a.turn - b.turn);
+}
+
+async function applyRules(api: Api, cluster: ClusterTag, places: readonly PlannedPlace[]): Promise<RuleChange> {
+  const firewalls = await owned(api, 'firewall', Firewall, cluster);
+  const sets = ruleSetsOf(cluster, places);
   let servers: Server[] | undefined;
   const differences: RuleDifference[] = [];
   const stale: [Firewall, number[]][] = [];
@@ -72,12 +84,7 @@ async function applyRules(api: Api, cluster: ClusterTag, places: readonly Planne
     );
   }
   for (const [firewall, ids] of stale) await detach(api, firewall, ids);
-  return {
-    region: 'all',
-    added: differences.flatMap(({ missing }) => missing),
-    removed: differences.flatMap(({ surplus }) => surplus),
-    foreign: differences.flatMap(({ foreign }) => foreign),
-  };
+  return ruleChangeOf('all', differences);
 }
 
 /** The IDs of the servers that a firewall can be applied to. */

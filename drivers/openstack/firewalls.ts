@@ -1,6 +1,6 @@
 /** Applies the network plan to the cluster's security groups, and assigns groups to machine ports by role. */
-import type { Rule, RuleSet } from '../../src/planning/network/rules.ts';
-import type { Firewalls } from '../../src/provision/firewall.ts';
+import { RULE_SETS, type Rule, type RuleSet } from '../../src/planning/network/rules.ts';
+import { type Firewalls, type PlannedPlace, type RuleChange, ruleChangeOf, ruleSetOf } from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
 import {
   applyByGroups,
@@ -10,7 +10,7 @@ import {
 } from '../../src/provision/rule-groups.ts';
 import type { OpenStackRegion } from './api.ts';
 import { Cloud, type OpenStackPorts } from './cloud.ts';
-import { revokeRules, requireGroup, addMissingRules, ownGroups } from './groups.ts';
+import { revokeRules, requireGroup, addMissingRules, differenceOf, ownGroups } from './groups.ts';
 import { machineId } from './machine.ts';
 import { ownPorts } from './network.ts';
 import type { OpenStackOptions } from './options.ts';
@@ -21,6 +21,11 @@ export function createFirewalls(options: OpenStackOptions, ports: OpenStackPorts
   return {
     limits: RULE_LIMITS,
     checkRegion: ({ clusterId }, region, signal) => ownGroups(cloud.region(region).failFast(), clusterId, signal),
+    async compare({ clusterId }, places, _recorded, signal) {
+      const changes = [];
+      for (const place of places) changes.push(await compareIn(cloud.region(place.region), clusterId, place, signal));
+      return changes;
+    },
     async apply({ clusterId }, places, _recorded, signal) {
       if (!options.firewall) return [];
       const changes = [];
@@ -29,6 +34,23 @@ export function createFirewalls(options: OpenStackOptions, ports: OpenStackPorts
       return changes;
     },
   };
+}
+
+async function compareIn(
+  region: OpenStackRegion,
+  clusterId: string,
+  place: PlannedPlace,
+  signal: AbortSignal,
+): Promise<RuleChange> {
+  const groups = await ownGroups(region, clusterId, signal);
+  const groupOf = (set: RuleSet) => groups.find(({ name }) => name === partName(clusterId, set));
+
+  const differences = RULE_SETS.map((set) => {
+    const desired = { rules: ruleSetOf(place, set).rules, members: groupOf('base')?.id ?? '', keepNetworks: false };
+    const { missing, surplus, foreign } = differenceOf(groupOf(set) ?? { security_group_rules: [] }, desired);
+    return { missing: missing.map(ruleText), surplus: surplus.map(ruleText), foreign };
+  });
+  return ruleChangeOf(place.region, differences);
 }
 
 async function groupsIn(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<SecurityGroupApi> {

@@ -110,6 +110,7 @@ async function runParsed(command: Command, { flags, args }: ParsedLine, line: Li
     allowDataLoss: Boolean(args['allow-data-loss']),
     acceptUnpaused: Boolean(args['accept-unpaused']),
     allowQuorumLoss: Boolean(args['allow-quorum-loss']),
+    allowLockout: Boolean(args['allow-lockout']),
     dryRun: Boolean(args['dry-run']),
     typed: argv,
     onSelect: (selected: Selection) => void Object.assign(selection, selected),

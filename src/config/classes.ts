@@ -91,7 +91,7 @@ export const CLASSES: ClassTable = {
     ...all('fact', ['config.yml', 'facts.json', 'trust-keys', 'state.json', 'agents.json', 'inventory.json']),
     ...all('fact', ['restore.json', 'deferred.json']),
     ...all('preference', ['lock', 'ssh_config', 'backups', 'backups.json', 'backup-destination.json']),
-    ...all('preference', ['volume-backups.json', 'adoption.json', 'secret-digests.json', 'journal']),
+    ...all('preference', ['volume-backups.json', 'adoption.json', 'secret-digests.json', 'own-address', 'journal']),
   },
 };
 

@@ -21,6 +21,8 @@ export interface PlanRequest {
 }
 
 export interface ApplyRequest extends PlanRequest {
+  /** Continue even if the firewall then blocks this computer. */
+  readonly allowLockout?: boolean;
   /** The limit for the whole call. Default: `1h`. */
   readonly timeout?: string;
   /** The limit for each drain. Default: `10m`. */
@@ -88,6 +90,7 @@ export interface ApplyResult extends ClusterPlan {
 const PLAN = { file: v.optional(TEXT), force: FLAG, revert: FLAG };
 const APPLY = {
   ...PLAN,
+  allowLockout: FLAG,
   timeout: v.optional(TEXT, '1h'),
   drainTimeout: v.optional(TEXT, '10m'),
   onPlan: v.optional(v.function()),
@@ -111,11 +114,11 @@ export const applyCluster: (place: Workplace, request?: ApplyRequest) => Promise
   'apply',
   [optionalRequest(APPLY)],
   async (ws, request) => {
-    const { file, force, revert, timeout, drainTimeout, onPlan } = request;
+    const { file, force, revert, allowLockout, timeout, drainTimeout, onPlan } = request;
     const timeoutMs = parseDuration(timeout, 'timeout');
     const drainMs = parseDuration(drainTimeout, 'drain-timeout');
     const plan = await applyGroups(
-      ws.with({ revert }),
+      ws.with({ revert, allowLockout }),
       { file, force, timeoutMs, drainMs },
       (planned) => void onPlan?.(planned),
     );

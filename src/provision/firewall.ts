@@ -94,6 +94,8 @@ export interface Firewalls {
   readonly limits: RuleLimits;
   /** Rejects within seconds if a region is down. A driver that has this gets one `apply` for each region. */
   checkRegion?(cluster: ClusterTag, region: string, signal: AbortSignal): Promise<unknown>;
+  /** Returns what `apply` would change in the rules. It only reads. */
+  compare: Firewalls['apply'];
   /**
    * Applies the planned rules, adding before removing. Removes only belt's own: those with a mark or, if the cloud has
    * no marks, those `recorded` (`tcp 80 0.0.0.0/0`) by earlier plans.
@@ -105,3 +107,16 @@ export interface Firewalls {
     signal: AbortSignal,
   ): Promise<RuleChange[]>;
 }
+
+interface Difference {
+  readonly missing: readonly string[];
+  readonly surplus: readonly string[];
+  readonly foreign: readonly string[];
+}
+
+export const ruleChangeOf = (region: string, differences: readonly Difference[]): RuleChange => ({
+  region,
+  added: differences.flatMap(({ missing }) => missing),
+  removed: differences.flatMap(({ surplus }) => surplus),
+  foreign: differences.flatMap(({ foreign }) => foreign),
+});

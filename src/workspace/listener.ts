@@ -190,6 +190,7 @@ export interface Question {
     | 'file_effects'
     | 'destroy'
     | 'leave'
+    | 'lockout'
     | 'new_managers'
     | 'revoke_own'
     | 'rebuild'

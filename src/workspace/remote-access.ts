@@ -106,7 +106,7 @@ export class RemoteAccess {
   /** Where a cloud's rules let in some addresses only, silence may be about this computer's. */
   #withAddress(error: BeltError, { driver, name }: MachineRecord): BeltError {
     if (error.reason !== 'ETIMEDOUT' || DRIVERS[driver]?.firewalls === undefined) return error;
-    const commands = [cmd`belt ls`, cmd`belt cluster update allow_from=me && belt network apply`];
+    const commands = [cmd`belt ls`, cmd`belt cluster update allow_from=me`];
     const text = 'Check that the machine is running. If your IP address has changed, update allow_from.';
     return new BeltError(error.code, error.message, { machine: name, cause: error, hint: { commands, text } });
   }

@@ -158,6 +158,8 @@ export interface Choice {
   readonly acceptUnpaused?: boolean | undefined;
   /** Consent to stop or destroy managers that the quorum requires. */
   readonly allowQuorumLoss?: boolean | undefined;
+  /** Consent to close the firewalls to this computer. */
+  readonly allowLockout?: boolean | undefined;
   /** The cluster's lease is held already by the maker of this workspace. */
   readonly leased?: boolean | undefined;
   /** Shared by all workspaces of a command. */

@@ -171,6 +171,17 @@ export const SAMPLES = {
     detached: 'stray-lost',
   },
 
+  'machine settings': {
+    file: { certificate_lifetime: '30d' },
+    works: async (cluster) => expect((await cluster.read('plan')).waits).toEqual([]),
+  },
+
+  // The docker driver has no firewall. settings-in-effect.integration.test.ts covers the clouds.
+  'firewall rules': {
+    works: async (cluster) =>
+      expect((await cluster.read('plan')).resources.filter(({ kind }) => kind === 'firewall')).toEqual([]),
+  },
+
   'deploy tokens': {
     create: issueToken,
     // A rotation ends every token on purpose.

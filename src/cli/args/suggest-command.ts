@@ -15,6 +15,7 @@ export const DESTRUCTIVE_FLAGS: ReadonlySet<string> = new Set([
   'reset',
   'dissolve',
   'allow-data-loss',
+  'allow-lockout',
   'allow-quorum-loss',
 ]);
 

@@ -10,13 +10,14 @@ import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { checkServices } from '../../operations/tasks/check-services.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { DRY_RUN, CLUSTER_FILE_OPTIONS, textOr } from '../options.ts';
+import { DRY_RUN, CLUSTER_FILE_OPTIONS, LOCKOUT, textOr } from '../options.ts';
 import { showGroupsPlan } from '../views/groups.ts';
 import { showServicesAfterChange } from '../views/services.ts';
 
 const OPTIONS = {
   ...DRY_RUN,
   ...CLUSTER_FILE_OPTIONS,
+  ...LOCKOUT,
   timeout: textOr('1h', 'Time limit for the whole command'),
   'drain-timeout': textOr('10m', 'Time limit for draining nodes that are removed'),
 } as const;

@@ -7,7 +7,8 @@ import {
 } from '../../operations/declaration/configure-cluster.ts';
 import { fetchSecrets } from '../../workspace/assignments.ts';
 import { defineCommand } from '../command.ts';
-import { DRY_RUN, flag, text } from '../options.ts';
+import { LOCKOUT, DRY_RUN, flag, text } from '../options.ts';
+import { describeRuleChanges } from '../views/rule-changes.ts';
 
 /** Creates a cluster with its CA, keys and configuration, and switches to it. */
 export const create = defineCommand({
@@ -39,7 +40,7 @@ export const create = defineCommand({
 /** `KEY=` removes a key. */
 export const update = defineCommand({
   positionals: { assignments: 'many' },
-  options: DRY_RUN,
+  options: { ...DRY_RUN, ...LOCKOUT },
   examples: [
     'belt cluster update region=sgp1',
     'belt cluster update ec2.disk_gb=40 image=',
@@ -47,9 +48,10 @@ export const update = defineCommand({
     'belt cluster update digitalocean.token=- < token',
   ],
   async run(ctx, { assignments }) {
-    const { already, next } = await configureCluster(ctx, await fetchSecrets(assignments, ctx.ports));
+    const { already, next, rules } = await configureCluster(ctx, await fetchSecrets(assignments, ctx.ports));
     const updated = already ? [] : assignments.map((text) => text.split('=')[0]);
-    ctx.ui.report({ cluster: ctx.clusterName, updated }, (ui) => {
+    ctx.ui.report({ cluster: ctx.clusterName, updated, rules }, (ui) => {
+      for (const line of describeRuleChanges(rules)) ui.line(line);
       if (already) return ui.line(`${ctx.clusterName}: configuration unchanged`);
       for (const [key, value] of assignments.map((text) => text.split('=', 2)))
         ui.line(`${ctx.clusterName}: ${key} ${value === '' ? 'removed' : 'set'}`);

@@ -8,13 +8,15 @@ import { checkFlows } from '../../operations/network/check-flows.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import { defineCommand } from '../command.ts';
-import { readChangeOptions, DATA_FORCE, DRY_RUN, flag, QUORUM_LOSS, ROLLING } from '../options.ts';
+import { LOCKOUT, readChangeOptions, DATA_FORCE, DRY_RUN, flag, QUORUM_LOSS, ROLLING } from '../options.ts';
 import { blockedFlows } from '../../operations/network/blocked-flows.ts';
 import { showPreview, showChanged } from '../views/steps.ts';
 import { showCheck } from '../views/network-check.ts';
 import { networkDocument, observedDocument } from '../../planning/network/document.ts';
 import { showNetwork } from '../views/network.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { describeRuleChanges } from '../views/rule-changes.ts';
+import { compareFirewalls, confirmFirewallChanges } from '../../workspace/network/sync-firewalls.ts';
 
 export const command = defineCommand({
   options: { check: flag('Test every required connection from the machines') },
@@ -37,19 +39,17 @@ export const command = defineCommand({
 
 /** Updates firewall rules and endpoints to match the clouds' current machine lists. */
 export const apply = defineCommand({
-  options: DRY_RUN,
+  options: { ...DRY_RUN, ...LOCKOUT },
   examples: ['belt network apply'],
   async run(ctx) {
     requireCluster(ctx);
     const { state } = ctx.cluster();
     const steps = stepOn('open', [ctx.clusterName], "update the firewall rules and the nodes' addresses");
     if (ctx.choice.dryRun) return showPreview(ctx, { steps, network: await planCluster(ctx, state) });
+    await confirmFirewallChanges(ctx, await compareFirewalls(ctx));
     await propose(ctx, steps);
     const { rules, moved, untold } = await applyNetwork(ctx);
-    const changes = rules.flatMap(({ region, added, removed }) => [
-      ...added.map((rule) => `${region}: opened ${rule}`),
-      ...removed.map((rule) => `${region}: closed ${rule}`),
-    ]);
+    const changes = describeRuleChanges(rules);
     ctx.ui.report({ rules, moved, untold }, (ui) => {
       changes.forEach(ui.line);
       if (moved.length > 0) ui.text(`Updated the addresses of ${moved.join(', ')}`);

@@ -47,6 +47,10 @@ import type { Machine } from '../../machines/machine.ts';
 import { machineUid } from '../../machines/identity.ts';
 import { PENDING_RECORDS } from '../../swarm/records/pending-nodes.ts';
 import { finishAdmissions } from '../lifecycle/finish-admissions.ts';
+import type { Wait } from '../../planning/groups/observed-state.ts';
+import { rememberRules } from '../../workspace/network/sync-firewalls.ts';
+import { affectsRules } from '../declaration/config-follow-up.ts';
+import { pendingError } from '../groups/pending.ts';
 
 /** What `apply` reads between taking the lease and its first round. */
 const LEASED_READS: readonly EarlyRead[] = [
@@ -56,7 +60,7 @@ const LEASED_READS: readonly EarlyRead[] = [
 
 /** What `apply` reads between its last round and releasing the lease. */
 const CLOSING_READS: readonly EarlyRead[] = [
-  ...recordReads('load-balancers', 'proxy', 'disks', 'machines', 'facts', ...PENDING_RECORDS),
+  ...recordReads('load-balancers', 'proxy', 'disks', 'machines', 'facts', 'machine-settings', ...PENDING_RECORDS),
   (reader) => reader.cluster('cluster.status', {}),
 ];
 
@@ -172,6 +176,7 @@ export async function applyGroups(
 
   // Also if the plan is empty, because the file must match the declaration that the cluster stores.
   if (ctx.edited !== null) writeEdited(ctx.edited);
+  if (plan.configuration.some(({ key }) => affectsRules(key))) await rememberRules(ws);
   if (hasChanges(plan)) await writeConfig(ctx);
   await requestKeys(
     ctx.ws,
@@ -192,7 +197,18 @@ export async function applyGroups(
   for (const { finish, input } of runs) await finish?.(input);
   await warnWithoutAutoscaler(ctx);
   await awaitDockerManagers(ctx.ws, null);
+  // A command that edits the file promises only its own change.
+  if (request.edit === undefined) await requireNothingRemaining(runs);
   return plan;
+}
+
+async function requireNothingRemaining(runs: readonly KindRun[]): Promise<void> {
+  const waits: Wait[] = [];
+  for (const { remaining, input } of runs) waits.push(...((await remaining?.(input)) ?? []));
+  if (waits.length === 0) return;
+
+  const { message, hint } = pendingError(waits, false);
+  throw new BeltError('partly', message, { hint });
 }
 
 /** Lets belt use the operator's own login on the hosts that the plan named for that. */

@@ -10,7 +10,7 @@ import { refuseUndoneRecoveries } from './undone-recoveries.ts';
 /** What a plan reads from the managers, and the lease that follows it. */
 const PLANNING_READS: readonly EarlyRead[] = [
   ...recordReads('groups', 'restores', 'load-balancers', 'proxy', 'backups', 'facts', 'lease'),
-  ...recordReads('machines', 'hosts', 'controller'),
+  ...recordReads('machines', 'hosts', 'controller', 'machine-settings'),
   (reader) => reader.cluster('cluster.nodes', {}),
 ];
 

@@ -9,7 +9,7 @@ import type { ObservedMember, Wait } from '../../planning/groups/observed-state.
 import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import { type ConfigChange, declaredConfig } from '../../config/cluster-file.ts';
 import { type Step, StepList } from '../../planning/steps/step.ts';
-import { followUpCommand } from '../declaration/config-follow-up.ts';
+import { affectsMachines, followUpCommand } from '../declaration/config-follow-up.ts';
 import { estimateOf } from '../orders/create-cost.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { duplicateReason } from '../groups/duplicates.ts';
@@ -110,11 +110,11 @@ export async function planObserved(
     cluster: ws.clusterName,
     groups: groupSpecs(ctx, steps),
     steps: [...hostSteps(ctx, steps, after), ...steps.map((step) => describeRelease(ws, step)), ...dropped.steps],
-    waits,
+    waits: [...waits, ...kinds.flatMap((kind) => kind.waits ?? [])],
     configuration: [
       ...changes.map((change) => ({
         ...change,
-        next: followUpCommand(change.key, observed.members.size, remainingNodes),
+        next: affectsMachines(change.key) ? null : followUpCommand(change.key, remainingNodes),
       })),
       ...kinds.flatMap(({ configuration = [] }) => configuration).map((change) => ({ ...change, next: null })),
     ],

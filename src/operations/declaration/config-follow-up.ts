@@ -16,7 +16,10 @@ const RULES: ReadonlySet<string> = new Set([
   'generic.network',
 ]);
 /** Keys that bootstrap applies to a machine. */
-const BOOTSTRAP_KEYS: ReadonlySet<string> = new Set(['engine_config', 'machine_proxy', 'certificate_lifetime', 'raft']);
+const BOOTSTRAP_KEYS: ReadonlySet<string> = new Set([
+  ...['engine_config', 'machine_proxy', 'nfs', 'certificate_lifetime', 'raft'],
+  ...['peered_networks', 'generic.network'],
+]);
 
 /** Keys that require a dedicated command to change a running swarm. */
 const SWARM_KEY_COMMANDS: Readonly<Record<string, string>> = {
@@ -24,16 +27,18 @@ const SWARM_KEY_COMMANDS: Readonly<Record<string, string>> = {
   network: 'belt network migrate --help',
 };
 
-/** The command to run after `key` (`ec2.open`) has changed, or null. `nodes` counts the machines with an agent. */
-export function followUpCommand(key: string, machines: number, nodes: readonly string[]): string | null {
-  if (key.split('.')[0] === 'notify') return nodes.length === 0 ? null : 'belt notify enable';
-  // In a driver's block, `network` is the machines' network, not the connection mode between engines.
-  const word = key.endsWith('.network') ? key : (key.split('.').at(-1) ?? '');
-  const bootstrap = nodes.length === 0 ? null : beltCommand(['bootstrap', compressNames(nodes)]);
-  // The rules allow private addresses within a shared network, and agents only use them once they know that network.
-  if (['peered_networks', 'generic.network', 'nfs'].includes(word) && bootstrap !== null)
-    return `belt network apply && ${bootstrap}`;
-  if (RULES.has(word)) return machines === 0 ? null : 'belt network apply';
-  if (BOOTSTRAP_KEYS.has(word) || bootstrap === null) return bootstrap;
-  return SWARM_KEY_COMMANDS[word] ?? null;
+/** In a driver's block, `network` is the machines' network, not the connection mode between engines. */
+const wordOf = (key: string): string => (key.endsWith('.network') ? key : (key.split('.').at(-1) ?? ''));
+
+export const affectsRules = (key: string): boolean => RULES.has(wordOf(key));
+
+/** `belt apply` bootstraps the machines for such a key, and `belt cluster update` only prints the command. */
+export const affectsMachines = (key: string): boolean => BOOTSTRAP_KEYS.has(wordOf(key));
+
+/** The command to run after `key` has changed, or null. `nodes` are the machines with an agent. */
+export function followUpCommand(key: string, nodes: readonly string[]): string | null {
+  if (nodes.length === 0) return null;
+  if (key.split('.')[0] === 'notify') return 'belt notify enable';
+  if (affectsMachines(key)) return beltCommand(['bootstrap', compressNames(nodes)]);
+  return SWARM_KEY_COMMANDS[wordOf(key)] ?? null;
 }

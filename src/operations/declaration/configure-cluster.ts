@@ -24,7 +24,7 @@ import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
 import { placeClaims, knownPlaces } from '../backup-store/store-access.ts';
-import { followUpCommand } from './config-follow-up.ts';
+import { affectsRules, followUpCommand } from './config-follow-up.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { classOfKey } from '../../config/classes.ts';
@@ -34,6 +34,9 @@ import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { authorOf } from '../../planning/facts/fact.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
 import { draftSettings } from '../../workspace/read-settings.ts';
+import type { RuleChange } from '../../provision/firewall.ts';
+import { allowedSources, confirmAccess } from '../../workspace/network/confirm-access.ts';
+import { hasFirewalls, rememberRules, syncFirewalls } from '../../workspace/network/sync-firewalls.ts';
 
 /** Creates and selects a cluster (`already` if an identical one exists). Throws `usage` or `config` beforehand. */
 export async function createCluster(
@@ -75,13 +78,14 @@ export interface Configured {
   readonly already: boolean;
   /** Commands that apply the change to existing machines. */
   readonly next: readonly string[];
+  readonly rules: readonly RuleChange[];
 }
 
 /** Sets keys (`KEY=` removes one). Creates the `default` cluster if it is missing. Throws `usage`, `config`. */
 export async function configureCluster(ws: Workspace, assignments: readonly string[]): Promise<Configured> {
   rejectMalformedAssignment(assignments);
   const blocks = await ws.blocks();
-  const given = await resolveMe(ws, assignments);
+  const { words: given, remember } = await resolveMe(ws, assignments);
   // Tolerate an invalid configuration, because this command is used to fix it.
   const settings = await ws.settings().catch(() => null);
   const driver = settings?.driver ?? '';
@@ -100,6 +104,12 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   endDryRun(ws, stepOn('update', [ws.clusterName], `set ${words.map((word) => word.split('=')[0]).join(', ')}`));
   const keys = keysSetBy(words, driver, blocks).filter((key) => classOfKey(key) === 'fact');
   const unconfirmed = keys.length === 0 ? null : await confirmFacts(ws, { readOnly: true });
+  const changesRules = settings !== null && keys.some(affectsRules) && hasFirewalls(ws);
+  if (changesRules) {
+    const former = allowedSources(ws, await ws.settings()).flat();
+    await confirmAccess(ws, { former, settings: await draftSettings(ws, draft) });
+    await rememberRules(ws);
+  }
   const overrides = settings === null ? {} : ((await ws.settings()).facts?.overrides ?? {});
   const isFileUnchanged = await ws.establish(async ({ files }) => {
     protectProject(ws);
@@ -109,12 +119,17 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
     return after === before;
   });
   const already = isFileUnchanged && !keys.some((key) => key in overrides);
+  remember();
   await consentToTyped(ws, typed);
   await requestKeys(ws, keys, { withKeyFiles: settings !== null });
-  if (keys.length > 0) await publishKeys(ws.with({}), unconfirmed);
+  // The rules may be what keeps this computer from the managers, or will afterwards.
+  const isUnreachable = changesRules && unconfirmed?.code === 'no_quorum';
+  if (keys.length > 0 && !isUnreachable) await publishKeys(ws.with({}), unconfirmed);
+  const rules = changesRules ? await applyStoredRules(ws.with({})) : [];
+  if (isUnreachable) await publishKeys(ws.with({}), null);
   if (choice !== null) ws.tell('driver_chosen', choice.notice);
   await warnAboutOverrides(ws, given);
-  return { already, next: already ? [] : followUpCommands(ws, words) };
+  return { already, rules, next: already ? [] : followUpCommands(ws, words) };
 }
 
 /**
@@ -135,6 +150,13 @@ async function requireUsable(ws: WorkspaceView, contents: { before: string; afte
   const known = withoutPlaces(earlier?.message ?? '').join();
   const [heading = '', ...problems] = withoutPlaces(failure.message);
   if ((problems.length > 0 ? problems : [heading]).some((problem) => !known.includes(problem.trim()))) throw failure;
+}
+
+async function applyStoredRules(ws: Workspace): Promise<RuleChange[]> {
+  return syncFirewalls(ws).catch((cause: unknown) => {
+    const message = `The setting is stored, but the firewall was not updated: ${failureIn(cause).message}`;
+    throw new BeltError('partly', message, { cause, hint: cmd`belt network apply` });
+  });
 }
 
 function keysSetBy(words: readonly string[], driver: string, blocks: readonly DriverBlock[]): string[] {
@@ -209,9 +231,8 @@ function driverAfter(
 
 function followUpCommands(ws: WorkspaceView, words: readonly string[]): string[] {
   const { files, state } = ws.cluster();
-  const machines = Object.keys(state.machines);
-  const nodes = agentCache(files).bootstrapped.filter((name) => machines.includes(name));
-  const next = words.flatMap((word) => followUpCommand(word.split('=')[0] ?? '', machines.length, nodes) ?? []);
+  const nodes = agentCache(files).bootstrapped.filter((name) => Object.hasOwn(state.machines, name));
+  const next = words.flatMap((word) => followUpCommand(word.split('=')[0] ?? '', nodes) ?? []);
   return [...new Set(next)];
 }
 

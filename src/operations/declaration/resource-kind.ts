@@ -17,6 +17,7 @@ import type { ProblemCheck } from '../../workspace/problem-check.ts';
 import type { Command } from '../../hint.ts';
 import type { CreateAsk } from '../../provision/create-plan.ts';
 import type { IrreversibleAct } from '../../planning/steps/grants.ts';
+import type { Wait } from '../../planning/groups/observed-state.ts';
 
 export interface ResourceKind {
   /** A plural noun for messages, such as `load balancers`. */
@@ -98,6 +99,8 @@ export interface KindPlan {
   readonly changes: readonly ResourceChange[];
   /** Changes that are shown as settings, with their old and new values. */
   readonly configuration?: readonly ConfigChange[];
+  /** The differences that `belt apply` cannot remove. */
+  readonly waits?: readonly Wait[];
   /** The hourly price of all resources of the kind. */
   readonly price?: { readonly before: Amounts; readonly after: Amounts };
   /** Additional keys of the plan's JSON. */
@@ -119,6 +122,8 @@ export interface KindApply {
   readonly afterGroups?: (input: ApplyInput, swarm: Swarm) => Promise<void>;
   /** Runs without the lease, so it may wait for the controller. */
   readonly finish?: (input: ApplyInput) => Promise<void>;
+  /** The differences that are left at the end. */
+  readonly remaining?: (input: ApplyInput) => Promise<readonly Wait[]>;
 }
 
 /** A backup copies the kind's records, and the controller's secrets. */

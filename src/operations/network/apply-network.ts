@@ -8,19 +8,12 @@ import { formatCommand } from '../../hint.ts';
 import type { StateStore } from '../../state/store.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
-import { record } from '../../state/machine-records.ts';
 import type { RuleChange } from '../../provision/firewall.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { pushEndpoints, recordNodeAddresses } from '../../swarm/network/update-endpoints.ts';
-import { currentFleet } from '../../workspace/inventory/clouds.ts';
-import {
-  applyRules,
-  syncServicePortsWithLock,
-  openPaths,
-  planCluster,
-  refusePlan,
-} from '../../workspace/network/network-plan.ts';
+import { openPaths, syncServicePortsWithLock } from '../../workspace/network/network-plan.ts';
+import { syncFirewalls } from '../../workspace/network/sync-firewalls.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
@@ -40,17 +33,7 @@ export async function applyNetwork(ws: Workspace, bootMs?: number): Promise<Appl
   const cluster = ws.cluster();
   // The engines of booting machines cannot be queried yet.
   if (bootMs === undefined) await requireSwarmPort(ws, networkSettings(await ws.settings()).rules.dataPathPort);
-  const rules = await ws.change(async ({ store }) => {
-    const { machines, strangers } = await currentFleet(ws, ws.cluster(store));
-    const known = machines.filter((machine) => machine.status !== 'unknown' && !strangers.includes(machine));
-    await store.change((state) => {
-      for (const machine of known) record(state, machine);
-    });
-    const planned = await planCluster(ws, store.state);
-    const overLimit = planned.plan.refusals.filter(({ code }) => code === 'rule_limit');
-    refusePlan({ ...planned.plan, refusals: overLimit });
-    return applyRules(ws, store, planned);
-  });
+  const rules = await syncFirewalls(ws);
   const hasSwarm = agentCache(cluster.files).managers.length > 0;
   if (!hasSwarm) return { rules, moved: [], untold: [] };
   const outcomes = await notifyAgents(ws, bootMs);

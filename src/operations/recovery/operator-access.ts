@@ -1,22 +1,14 @@
 /** Checks that the firewalls of recreated machines will admit the operator, who may have moved since the backup. */
 import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
-import { contains, parseCidr, requireCidr } from '../../net/cidr.ts';
+import { parseCidr } from '../../net/cidr.ts';
 import type { Batch } from '../../planning/recovery/recreate-plan.ts';
 import { requestKeys } from '../../workspace/facts/publish.ts';
 import { applyRules, planCluster, type PlannedRoles } from '../../workspace/network/network-plan.ts';
-import { detectOwnAddress } from '../../workspace/network/own-address.ts';
+import { detectOwnAddress, rememberOwnAddress, withOwnAddress } from '../../workspace/network/own-address.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { configure } from '../hosts/host-list.ts';
-
-const asList = (value: unknown): string[] => [value ?? []].flat().map(String);
-
-function admits(sources: readonly string[], address: string): boolean {
-  return sources.some((source) => {
-    const block = parseCidr(source);
-    return source === 'anywhere' || (block !== null && contains(block, requireCidr(address)));
-  });
-}
+import { admits, asList } from '../../workspace/network/confirm-access.ts';
 
 /** The sources in the value of `--allow-from`. Throws `usage`. */
 export function parseAllowFrom(given: string): string[] {
@@ -29,14 +21,19 @@ export function parseAllowFrom(given: string): string[] {
   throw new BeltError('usage', `Invalid --allow-from '${invalid}': expected me, anywhere, an address or a CIDR range`);
 }
 
-/** `--allow-from`: adds sources to `allow_from`, and keeps the former ones. Throws `usage`. */
-export async function addOperatorAccess(ws: Workspace, given: string): Promise<void> {
-  const added: string[] = [];
-  for (const source of parseAllowFrom(given))
-    added.push(source === 'me' ? (await detectOwnAddress(ws, { asksAgents: false })).address : source);
+/**
+ * `--allow-from`: adds sources to `allow_from`. `me`, or an address that `isDetected`, replaces only this operator's former address. Throws
+ * `usage`.
+ */
+export async function addOperatorAccess(ws: Workspace, given: string, { isDetected = false } = {}): Promise<void> {
+  const sources = parseAllowFrom(given);
+  let own = isDetected ? given : null;
+  if (sources.includes('me')) own = (await detectOwnAddress(ws, { asksAgents: false })).address;
+  const added = sources.map((source) => (source === 'me' ? (own ?? source) : source));
 
   const { top, blocks } = await ws.settings();
-  const extended = (value: unknown): string[] => [...new Set([...asList(value), ...added])];
+  const kept = (value: unknown): string[] => (own === null ? asList(value) : withOwnAddress(ws, asList(value), own));
+  const extended = (value: unknown): string[] => [...new Set([...kept(value), ...added])];
   const values: Record<string, string[]> = { allow_from: extended(top.allow_from?.value) };
   for (const [driver, block] of Object.entries(blocks))
     if (block?.['allow_from'] !== undefined) values[`${driver}.allow_from`] = extended(block['allow_from'].value);
@@ -45,6 +42,7 @@ export async function addOperatorAccess(ws: Workspace, given: string): Promise<v
   if (ws.choice.dryRun) return;
   await configure(ws, values);
   await requestKeys(ws, Object.keys(values));
+  if (own !== null) rememberOwnAddress(ws, own, asList(top.allow_from?.value));
 }
 
 /** Applies `allow_from` to the existing machines, so that a firewall cannot make a running manager look lost. */

@@ -11,6 +11,8 @@ import { workerInvitations } from '../invitations/kind.ts';
 import { storedLogs } from '../logs/kind.ts';
 import { cloudDisks } from '../disks/kind.ts';
 import { preparedImages } from '../prepared-images/kind.ts';
+import { machineSettings } from '../machines/kind.ts';
+import { firewallRules } from '../network/kind.ts';
 
 /** Kinds are applied and restored in this order. `swarm status` loads this file, so kinds load larger modules lazily. */
 export const KINDS: readonly Required<ResourceKind>[] = [
@@ -25,4 +27,6 @@ export const KINDS: readonly Required<ResourceKind>[] = [
   workerInvitations,
   preparedImages,
   deferredWork,
+  machineSettings,
+  firewallRules,
 ];

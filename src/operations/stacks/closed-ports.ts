@@ -45,6 +45,6 @@ export async function closedPortWarnings(ws: WorkspaceView, { services }: StackF
 
   const update = formatCommand(['belt', 'cluster', 'update', await openAssignment(ws, closed)]);
   return [
-    `The cloud firewall blocks the published port ${closed.join(', ')}. To open it, run: ${update} && belt network apply (with a cluster file, also add it to open: there)`,
+    `The cloud firewall blocks the published port ${closed.join(', ')}. To open it, run: ${update} (with a cluster file, also add it to open: there)`,
   ];
 }

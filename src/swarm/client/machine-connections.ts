@@ -133,7 +133,7 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
 /** belt's firewall drops the packets of an operator whose address is not in `allow_from`. */
 function behindFirewall(error: BeltError): BeltError {
   const { code, message, machine, reason, hint } = error;
-  const commands = [...(hint?.commands ?? []), cmd`belt cluster update allow_from=me && belt network apply`];
+  const commands = [...(hint?.commands ?? []), cmd`belt cluster update allow_from=me`];
   const text = `${hint?.text ?? ''} If the machine is running, allow_from may lack your IP address.`.trim();
   return new BeltError(code, message, { machine, reason, cause: error, hint: { ...hint, commands, text } });
 }

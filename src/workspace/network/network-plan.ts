@@ -175,10 +175,13 @@ export async function syncServicePortsWithLock(ctx: Workspace): Promise<RuleChan
   return (await openLabels(ctx)).size === 0 ? [] : ctx.change(({ store }) => syncServicePorts(ctx, store));
 }
 
+export const serviceRulesOf = ({ networks }: NetworkPlan): string[] =>
+  [...new Set(networks.flatMap(({ rules }) => rules.filter(isService).flatMap(textsOf)))].sort();
+
 /** Records and returns the service port rules before they are applied, so a crash cannot leave an untracked rule. */
-export async function recordRules(store: StateStore, { networks }: NetworkPlan): Promise<string[]> {
+export async function recordRules(store: StateStore, plan: NetworkPlan): Promise<string[]> {
   const recorded = store.state.openedRules;
-  const opened = [...new Set(networks.flatMap(({ rules }) => rules.filter(isService).flatMap(textsOf)))].sort();
+  const opened = serviceRulesOf(plan);
   const both = [...new Set([...recorded, ...opened])];
   if (both.length > recorded.length)
     await store.change((state) => {
@@ -293,11 +296,11 @@ export async function applyAvailableRules(
 }
 
 /** The places of each `apply`. The key is null for a cloud whose firewalls span its regions. */
-const byRegion = (client: Firewalls, places: PlannedPlace[]): Map<string | null, PlannedPlace[]> =>
+export const byRegion = (client: Firewalls, places: PlannedPlace[]): Map<string | null, PlannedPlace[]> =>
   client.checkRegion === undefined ? new Map([[null, places]]) : Map.groupBy(places, ({ region }) => region);
 
 /** A driver's networks and their members. `open` names the nodes that have service ports open. */
-function placesFor(
+export function placesFor(
   driver: string,
   { plan, machines, places }: Pick<ClusterPlan, 'plan' | 'machines' | 'places'>,
   open: ReadonlySet<string>,

@@ -1,6 +1,8 @@
 /** Finds the operator's address as the cluster's machines see it, for `allow_from=me`. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import path from 'node:path';
 
 import { within } from '../../concurrency/clock.ts';
 import { BeltError } from '../../errors.ts';
@@ -10,6 +12,7 @@ import { operatorAddress } from '../../planning/network/reach.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { agentCache, withSwarm } from '../swarm-session.ts';
 import type { WorkspaceView } from '../workspace.ts';
+import { replaceFileSync } from '../../files/atomic-file.ts';
 
 export interface DetectedAddress {
   readonly address: string;
@@ -101,12 +104,54 @@ async function byEcho({ ports, signal }: WorkspaceView): Promise<DetectedAddress
   }
 }
 
-/** Replaces `allow_from=me` in the arguments with the address, and prints it before access is restricted. */
-export async function resolveMe(ctx: WorkspaceView, args: readonly string[]): Promise<string[]> {
-  if (!args.some((arg) => ME.test(arg))) return [...args];
+const ownAddressFile = (ctx: WorkspaceView): string => path.join(ctx.cluster().files.folder, 'own-address');
+
+function formerAddress(ctx: WorkspaceView): string | null {
+  const file = ownAddressFile(ctx);
+  return existsSync(file) ? readFileSync(file, 'utf8').trim() : null;
+}
+
+/** `sources` with `address` in place of the one that `me` has added before. Other operators' addresses stay. */
+export function withOwnAddress(ctx: WorkspaceView, sources: readonly string[], address: string): string[] {
+  const former = formerAddress(ctx);
+  return [...new Set([...sources.filter((source) => source !== former), address])];
+}
+
+/** An address that was listed already may be an office's, which `me` must not remove later. */
+export function rememberOwnAddress(ctx: WorkspaceView, address: string, listedBefore: readonly string[]): void {
+  if (!listedBefore.includes(address)) replaceFileSync(ownAddressFile(ctx), `${address}\n`);
+  else if (formerAddress(ctx) !== address) rmSync(ownAddressFile(ctx), { force: true });
+}
+
+export interface ResolvedAssignments {
+  readonly words: string[];
+  /** Call it once the words are stored. */
+  readonly remember: () => void;
+}
+
+/**
+ * Replaces `me` in the values of `allow_from`, and prints the address before access is restricted. `me` alone keeps the
+ * other operators' addresses, and a longer list is taken as typed.
+ */
+export async function resolveMe(ctx: WorkspaceView, args: readonly string[]): Promise<ResolvedAssignments> {
+  if (!args.some((arg) => ME.test(arg))) return { words: [...args], remember: () => undefined };
+
   const { address, by } = await detectOwnAddress(ctx);
   ctx.tell('own_address', `allow_from: ${address}, ${by}`);
-  return args.map((arg) => arg.replace(ME, `$1${address}`));
+  const settings = await ctx.settings().catch(() => null);
+  const listedIn = (driver = settings?.driver ?? ''): string[] => {
+    const listed = settings?.blocks[driver]?.['allow_from'] ?? settings?.top.allow_from;
+    return [listed?.value ?? []].flat().map(String);
+  };
+
+  const resolve = (arg: string): string => {
+    const [, key, driver] = /^((?:([a-z0-9]+)\.)?allow_from)=me$/.exec(arg) ?? [];
+    if (key === undefined) return arg.replace(ME, `$1${address}`);
+
+    const others = listedIn(driver).filter((source) => source !== 'anywhere');
+    return `${key}=${withOwnAddress(ctx, others, address).join()}`;
+  };
+  return { words: args.map(resolve), remember: () => rememberOwnAddress(ctx, address, listedIn()) };
 }
 
 const ME = /^((?:[a-z0-9]+\.)?allow_from=(?:.*,)?)me(?=,|$)/;

@@ -1,21 +1,18 @@
 import { expect, test } from 'vitest';
 
-import { followUpCommand } from '../../../src/operations/declaration/config-follow-up.ts';
+import { affectsRules, followUpCommand } from '../../../src/operations/declaration/config-follow-up.ts';
 
 test.each([
-  ['ec2.open', 2, [], 'belt network apply'],
-  ['open', 0, [], null],
-  ['peered_networks', 2, [], 'belt network apply'],
-  ['peered_networks', 2, ['web1', 'web2'], "belt network apply && belt bootstrap 'web[1:2]'"],
-  ['engine_config', 2, ['web1', 'web2'], "belt bootstrap 'web[1:2]'"],
-  ['engine_config', 2, [], null],
-  ['engine', 1, ['web1'], 'belt swarm upgrade --help'],
-  ['network', 1, ['web1'], 'belt network migrate --help'],
-  ['network', 1, [], null],
-  ['generic.network', 1, ['web1'], 'belt network apply && belt bootstrap web1'],
-  ['generic.network', 1, [], 'belt network apply'],
-  ['openstack.network', 1, ['web1'], null],
-  ['region', 1, ['web1'], null],
-])('follow-up command after changing %s with %i machines', (key, machines, nodes, command) => {
-  expect(followUpCommand(key, machines, nodes)).toBe(command);
+  ['ec2.open', ['web1'], true, null],
+  ['peered_networks', [], true, null],
+  ['peered_networks', ['web1', 'web2'], true, "belt bootstrap 'web[1:2]'"],
+  ['engine_config', ['web1', 'web2'], false, "belt bootstrap 'web[1:2]'"],
+  ['engine_config', [], false, null],
+  ['engine', ['web1'], false, 'belt swarm upgrade --help'],
+  ['network', ['web1'], false, 'belt network migrate --help'],
+  ['generic.network', ['web1'], true, 'belt bootstrap web1'],
+  ['openstack.network', ['web1'], false, null],
+  ['region', ['web1'], false, null],
+])('what follows a change of %s with the nodes %j', (key, nodes, changesRules, command) => {
+  expect([affectsRules(key), followUpCommand(key, nodes)]).toEqual([changesRules, command]);
 });

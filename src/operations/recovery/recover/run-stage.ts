@@ -104,7 +104,7 @@ async function rebuild(
 export async function runStage(ws: Workspace, stage: Stage, context: StageContext): Promise<StageResult> {
   switch (stage.kind) {
     case 'access':
-      await addOperatorAccess(ws, stage.sources);
+      await addOperatorAccess(ws, stage.sources, { isDetected: context.request.allowFrom === undefined });
       await admitOperator(ws.with({}));
       return {};
     case 'stop':

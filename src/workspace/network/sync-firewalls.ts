@@ -1,0 +1,78 @@
+/** Compares the clouds' firewalls with the settings, and changes them. */
+import { failureIn, isBeltError } from '../../errors.ts';
+import { DRIVERS } from '../../../drivers/registry.ts';
+import { scopeOf } from '../../planning/groups/outages.ts';
+import type { RuleChange } from '../../provision/firewall.ts';
+import { record } from '../../state/machine-records.ts';
+import { currentFleet } from '../inventory/clouds.ts';
+import { queryProvider } from '../provider-outage.ts';
+import type { Workspace, WorkspaceView } from '../workspace.ts';
+import { confirmAccess } from './confirm-access.ts';
+import { applyRules, byRegion, placesFor, planCluster, recordRules, refusePlan, serviceRulesOf } from './network-plan.ts';
+import { readOpenNodes } from './open-nodes.ts';
+
+export const hasFirewalls = (ws: WorkspaceView): boolean =>
+  Object.values(ws.cluster().state.machines).some(({ driver }) => DRIVERS[driver]?.firewalls !== undefined);
+
+/** The service ports of the stored settings. Invalid settings have opened none. */
+async function storedServiceRules(ws: WorkspaceView): Promise<string[]> {
+  const stored = await planCluster(ws.with({ declared: undefined }), ws.cluster().state).catch(failureIn);
+  return isBeltError(stored) ? [] : serviceRulesOf(stored.plan);
+}
+
+/**
+ * Call it before the settings change. Some clouds cannot mark a rule as belt's, and this folder may not be the one that has
+ * added it.
+ */
+export async function rememberRules(ws: Workspace): Promise<void> {
+  if (!hasFirewalls(ws)) return;
+
+  const stored = await planCluster(ws.with({ declared: undefined }), ws.cluster().state).catch(failureIn);
+  if (!isBeltError(stored)) await ws.change(({ store }) => recordRules(store, stored.plan));
+}
+
+/** What {@link syncFirewalls} would change, except in the providers and regions that are `unavailable`. */
+export async function compareFirewalls(ws: WorkspaceView, unavailable: readonly string[] = []): Promise<RuleChange[]> {
+  if (!hasFirewalls(ws)) return [];
+
+  const { state, tag } = ws.cluster();
+  const planned = await planCluster(ws, state);
+  const recorded = [...state.openedRules, ...(await storedServiceRules(ws))];
+  const open = new Set(await readOpenNodes(ws, state));
+
+  const changes: RuleChange[] = [];
+  for (const [driver, client] of planned.firewalls)
+    for (const [region, places] of byRegion(client, placesFor(driver, planned, open))) {
+      if (unavailable.includes(driver) || unavailable.includes(scopeOf({ driver, region }))) continue;
+
+      const compare = (signal: AbortSignal): Promise<RuleChange[]> => client.compare(tag, places, recorded, signal);
+      const found = await queryProvider(ws, driver, compare, { region }).catch(failureIn);
+      if (!isBeltError(found)) changes.push(...found);
+      else if (found.code === 'driver_unavailable') ws.tell('driver_silent', `Failed to read the firewall: ${found.message}`);
+      else throw found;
+    }
+  return changes;
+}
+
+/** Asks first if the change would lock this computer out. */
+export async function confirmFirewallChanges(ws: Workspace, changes: readonly RuleChange[]): Promise<void> {
+  const sshSourcesIn = (rules: readonly string[]): string[] =>
+    rules.flatMap((rule) => /^tcp 22 ([\d./]+)$/.exec(rule)?.[1] ?? []);
+  await confirmAccess(ws, { former: sshSourcesIn(changes.flatMap(({ removed }) => removed)), settings: await ws.settings() });
+}
+
+/** Applies the rules for the machines that the clouds list now. Throws `config` if a cloud would reject them. */
+export function syncFirewalls(ws: Workspace): Promise<RuleChange[]> {
+  return ws.change(async ({ store }) => {
+    const { machines, strangers } = await currentFleet(ws, ws.cluster(store));
+    const known = machines.filter((machine) => machine.status !== 'unknown' && !strangers.includes(machine));
+    await store.change((state) => {
+      for (const machine of known) record(state, machine);
+    });
+
+    const planned = await planCluster(ws, store.state);
+    const overLimit = planned.plan.refusals.filter(({ code }) => code === 'rule_limit');
+    refusePlan({ ...planned.plan, refusals: overLimit });
+    return applyRules(ws, store, planned);
+  });
+}
