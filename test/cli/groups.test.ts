@@ -85,17 +85,9 @@ test('plan respects the limits in the cluster file', async () => {
   expect(stderr).toContain('belt: warning: web: the limit of 4 machines is reached (limits.machines)\n');
 });
 
-test('plan prints the command that applies a changed setting to existing machines', async () => {
+test('plan shows a changed setting', async () => {
   using cli = withClusterFile(stage(), `open: [80/tcp]\n${FILE}`);
   expect((await cli.belt('plan')).stdout).toContain('Configuration: open not set → ["80/tcp"]\n');
-  await cli.belt('cluster', 'new', 'shop');
-  await cli.belt('create', '1gb', 'mg[0:2]');
-  expect((await cli.belt('plan')).stdout).toContain(
-    'Configuration: open not set → ["80/tcp"]. To update existing machines afterwards, run: belt network apply\n',
-  );
-  expect((await cli.belt('cluster', 'update', 'open=80/tcp')).stderr).toContain(
-    'existing machines, run: belt network apply\n',
-  );
 });
 
 test('reports too few or overlapping regions as errors in the cluster file', async () => {

@@ -47,7 +47,7 @@ test.concurrent.for(REGIONAL)('%s works in one region, however another fails', L
   expect(await statuses()).toEqual(['off', 'unknown', 'active']);
   await belt('rm node1 --yes --allow-data-loss', 1);
   await belt('cluster rm default --yes', 5);
-  await belt('cluster update open=8080');
+  expect((await belt('cluster update open=8080', 3)).stderr).toContain('next: belt network apply');
   expect((await belt('network apply', 1)).stderr).toContain(`firewall on ${name} in ${cloud.region}`);
 
   end();

@@ -180,7 +180,7 @@ export async function deployAndFetch(session: LabSession, nodes: readonly string
 /** The operator's next address. */
 const NEW_OPERATOR_ADDRESS = '198.51.100.252';
 
-/** Changes the operator's address. Access fails until two commands allow the new address and revoke the old. */
+/** Changes the operator's address. Access fails until the new address is allowed. The old one is then revoked. */
 async function changeOperatorAddress(session: LabSession): Promise<void> {
   const { lab } = session;
   const stopServer = await serve(namespacePath('internet'), 'echo.ts', OUTSIDER, ECHO_PORT);
@@ -189,7 +189,8 @@ async function changeOperatorAddress(session: LabSession): Promise<void> {
     const blocked = await session.tryBelt('exec mg0 -- true');
     if (blocked.code === 0) throw new Error('the new address was allowed before it was configured');
     await session.belt('cluster update allow_from=me');
-    await session.belt('network apply');
+    await lab.settled();
+    await session.belt(`cluster update allow_from=${NEW_OPERATOR_ADDRESS}`);
     await lab.settled();
     await session.belt('exec mg0 -- true');
     await session.belt('swarm status');

@@ -40,7 +40,7 @@ test('closed ports are named with a command that opens them and keeps the others
   const ports = [{ published: '80' }, { published: '8080' }, { published: '80', protocol: 'udp' }];
   const [warning = ''] = await warningsFor(...ports);
   expect(warning).toContain('port 8080, 80/udp.');
-  const [, update = ''] = /run: belt (.*) && belt network apply/.exec(warning) ?? [];
+  const [, update = ''] = /run: belt (.*) \(with a cluster file/.exec(warning) ?? [];
   expect(await on.belt(...update.split(' '))).toMatchObject({ exit: 0 });
   expect(await warningsFor(...ports)).toEqual([]);
 });
