@@ -1,5 +1,11 @@
 /** The rules of the cluster's network security groups, one in front of each region's network. */
-import { type Firewalls, type PlannedMachine, type PlannedPlace, type RuleChange, ruleChangeOf } from '../../src/provision/firewall.ts';
+import {
+  type Firewalls,
+  type PlannedMachine,
+  type PlannedPlace,
+  type RuleChange,
+  ruleChangeOf,
+} from '../../src/provision/firewall.ts';
 import { AzureApi, type AzurePorts } from './api.ts';
 import { compareGroup, putSecurityGroup, readSecurityGroup, rulesIn } from './network.ts';
 import type { AzureOptions } from './options.ts';

@@ -3,7 +3,13 @@
  * tag.
  */
 import { RULE_SETS } from '../../src/planning/network/rules.ts';
-import { type Firewalls, type PlannedPlace, type RuleChange, ruleChangeOf, ruleSetOf } from '../../src/provision/firewall.ts';
+import {
+  type Firewalls,
+  type PlannedPlace,
+  type RuleChange,
+  ruleChangeOf,
+  ruleSetOf,
+} from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
 import { type ApiPorts, DigitalOceanApi } from './api.ts';
 import { putFirewall, rangesOf } from './network.ts';
@@ -64,8 +70,18 @@ function wantedFirewall(
   members: readonly string[],
   scope: Omit<Judgement, 'tag'>,
 ): Parameters<typeof putFirewall>[1] {
-  const judgement = { ...scope, tag: clusterTag(clusterId), isForPeers: set === 'peers', isForManagers: set === 'managers' };
-  return { name: partName(clusterId, set), tag: tagsOf(clusterId)[set], wanted: inboundRules(rules, members), judgement };
+  const judgement = {
+    ...scope,
+    tag: clusterTag(clusterId),
+    isForPeers: set === 'peers',
+    isForManagers: set === 'managers',
+  };
+  return {
+    name: partName(clusterId, set),
+    tag: tagsOf(clusterId)[set],
+    wanted: inboundRules(rules, members),
+    judgement,
+  };
 }
 
 /** Firewalls belong to the account rather than a region, so the rules of all locations form one list. */

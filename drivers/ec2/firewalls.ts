@@ -2,7 +2,13 @@
 import type * as Sdk from '@aws-sdk/client-ec2';
 
 import { RULE_SETS, type Rule, type RuleSet } from '../../src/planning/network/rules.ts';
-import { type Firewalls, type PlannedPlace, type RuleChange, ruleChangeOf, ruleSetOf } from '../../src/provision/firewall.ts';
+import {
+  type Firewalls,
+  type PlannedPlace,
+  type RuleChange,
+  ruleChangeOf,
+  ruleSetOf,
+} from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
 import {
   applyByGroups,
@@ -27,7 +33,8 @@ export function createFirewalls(options: Ec2Options, ports: Ec2Ports = {}): Fire
     },
     async compare({ clusterId }, places, _recorded, signal) {
       const changes = [];
-      for (const place of places) changes.push(await compareIn(await regions.open(place.region), clusterId, place, signal));
+      for (const place of places)
+        changes.push(await compareIn(await regions.open(place.region), clusterId, place, signal));
       return changes;
     },
     async apply({ clusterId }, places, _recorded, signal) {

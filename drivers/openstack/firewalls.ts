@@ -1,6 +1,12 @@
 /** Applies the network plan to the cluster's security groups, and assigns groups to machine ports by role. */
 import { RULE_SETS, type Rule, type RuleSet } from '../../src/planning/network/rules.ts';
-import { type Firewalls, type PlannedPlace, type RuleChange, ruleChangeOf, ruleSetOf } from '../../src/provision/firewall.ts';
+import {
+  type Firewalls,
+  type PlannedPlace,
+  type RuleChange,
+  ruleChangeOf,
+  ruleSetOf,
+} from '../../src/provision/firewall.ts';
 import { partName } from '../../src/provision/parts.ts';
 import {
   applyByGroups,

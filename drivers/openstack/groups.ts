@@ -55,7 +55,10 @@ export async function ensureBaseGroup(
   return group.id;
 }
 
-export function differenceOf(group: Pick<SecurityGroup, 'security_group_rules'>, { rules, members, keepNetworks }: DesiredRules): RuleDifference {
+export function differenceOf(
+  group: Pick<SecurityGroup, 'security_group_rules'>,
+  { rules, members, keepNetworks }: DesiredRules,
+): RuleDifference {
   return compareRules(group.security_group_rules, ruleBodies(rules, members), keepNetworks);
 }
 

@@ -184,7 +184,10 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
 
     const key = path.join(site.folder, '.belt/default/backup.key');
     const onto = `--onto admin@${site.servers.addressOf(1)}`;
-    await site.run(`belt backup restore --from ${backups} --identity ${key} ${onto} --allow-data-loss --yes`, colleague);
+    await site.run(
+      `belt backup restore --from ${backups} --identity ${key} ${onto} --allow-data-loss --yes`,
+      colleague,
+    );
     await until('the services run', 120_000, async () => (await tasks()).split('\n').length === 3);
     await expectProduction('second');
 

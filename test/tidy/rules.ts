@@ -177,7 +177,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
   ['src/files/', ['src/errors.ts', 'src/concurrency/', 'src/input/limits.ts', 'src/http/', 'src/net/', 'src/quote.ts']],
   ['src/planning/problems/', []],
   ['src/range/', ['src/input/limits.ts', 'src/errors.ts']],
-  ['src/planning/topology/', ['src/errors.ts']],
+  ['src/planning/topology/', ['src/errors.ts', 'src/machines/driver-traits.ts']],
   ['src/net/', ['src/errors.ts']],
   ['src/http/', ['src/errors.ts', 'src/concurrency/', 'src/net/']],
   ['src/planning/steps/grants.ts', ['src/errors.ts', 'src/machines/']],

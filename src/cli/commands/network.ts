@@ -16,7 +16,7 @@ import { networkDocument, observedDocument } from '../../planning/network/docume
 import { showNetwork } from '../views/network.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { describeRuleChanges } from '../views/rule-changes.ts';
-import { compareFirewalls, confirmFirewallChanges } from '../../workspace/network/sync-firewalls.ts';
+import { compareFirewalls, confirmFirewallChanges } from '../../workspace/sync-firewalls.ts';
 
 export const command = defineCommand({
   options: { check: flag('Test every required connection from the machines') },

@@ -48,7 +48,7 @@ import { machineUid } from '../../machines/identity.ts';
 import { PENDING_RECORDS } from '../../swarm/records/pending-nodes.ts';
 import { finishAdmissions } from '../lifecycle/finish-admissions.ts';
 import type { Wait } from '../../planning/groups/observed-state.ts';
-import { rememberRules } from '../../workspace/network/sync-firewalls.ts';
+import { rememberRules } from '../../workspace/sync-firewalls.ts';
 import { affectsRules } from '../declaration/config-follow-up.ts';
 import { pendingError } from '../groups/pending.ts';
 

@@ -45,7 +45,8 @@ const groupsIn = (list: string | undefined): string[] | undefined => list?.split
 function withManagerGroups(file: string, given: ImportOptions, { groups }: UnclearManagers): ReturnType<typeof cmd> {
   const managers = groups.length > 0 ? groups.join() : { placeholder: 'group' };
   const workers = given['worker-group'] === undefined ? [] : ['--worker-group', given['worker-group']];
-  return cmd`belt init ${given.name ?? []} --inventory ${file} --manager-group ${managers} ${workers}`;
+  const others = [given.name ?? [], workers].flat();
+  return cmd`belt init ${others} --inventory ${file} --manager-group ${managers}`;
 }
 
 /** Returns the text of the cluster file, and the role of each host. Throws `usage`. */

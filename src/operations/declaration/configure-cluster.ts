@@ -36,7 +36,7 @@ import { networkSettings } from '../../workspace/network/network-settings.ts';
 import { draftSettings } from '../../workspace/read-settings.ts';
 import type { RuleChange } from '../../provision/firewall.ts';
 import { allowedSources, confirmAccess } from '../../workspace/network/confirm-access.ts';
-import { hasFirewalls, rememberRules, syncFirewalls } from '../../workspace/network/sync-firewalls.ts';
+import { hasFirewalls, rememberRules, syncFirewalls } from '../../workspace/sync-firewalls.ts';
 
 /** Creates and selects a cluster (`already` if an identical one exists). Throws `usage` or `config` beforehand. */
 export async function createCluster(

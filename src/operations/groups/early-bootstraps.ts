@@ -74,7 +74,9 @@ export class EarlyBootstraps implements AsyncDisposable {
     pipeline.report = ({ note }) => report({ note: `${finished()} of ${names.length} finished, ${note}` });
     pipeline.reportAwaited();
     try {
-      await pipeline.wait(() => Math.min(end - performance.now(), ...this.#batches().map((one) => pipeline.delayMs(one))));
+      await pipeline.wait(() =>
+        Math.min(end - performance.now(), ...this.#batches().map((one) => pipeline.delayMs(one))),
+      );
     } finally {
       pipeline.report = () => undefined;
     }

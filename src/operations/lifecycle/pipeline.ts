@@ -267,7 +267,10 @@ async function prepare(access: SwarmAccess, job: Job): Promise<Prepared> {
   }
 }
 
-async function bootstrapOne(access: SwarmAccess, { machine, isManager, mesh, order }: Job): Promise<Outcome<Bootstrapped>> {
+async function bootstrapOne(
+  access: SwarmAccess,
+  { machine, isManager, mesh, order }: Job,
+): Promise<Outcome<Bootstrapped>> {
   const install = access.agents?.install ?? executeBootstrap;
   try {
     const [outcome] = await install({ ...(await order()), machines: [machine], freesPorts: isManager });

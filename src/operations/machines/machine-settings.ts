@@ -61,24 +61,42 @@ async function compare(ws: Workspace, swarm: Swarm): Promise<Comparison | null> 
 }
 
 /** The machines by each text that `textsOf` returns for them. */
-function rangesBy(outcomes: Comparison['outcomes'], textsOf: (result: Bootstrapped) => readonly string[]): [string, string][] {
+function rangesBy(
+  outcomes: Comparison['outcomes'],
+  textsOf: (result: Bootstrapped) => readonly string[],
+): [string, string][] {
   const pairs = outcomes.flatMap((one) => (one.ok ? textsOf(one.value).map((text) => ({ text, name: one.name })) : []));
-  return [...Map.groupBy(pairs, ({ text }) => text)].map(([text, same]) => [text, compressNames(same.map(({ name }) => name))]);
+  return [...Map.groupBy(pairs, ({ text }) => text)].map(([text, same]) => [
+    text,
+    compressNames(same.map(({ name }) => name)),
+  ]);
 }
 
-const wait = (why: string, next: readonly string[]): Wait => ({ group: null, why, forMs: null, next: beltCommand(next) });
+const wait = (why: string, next: readonly string[]): Wait => ({
+  group: null,
+  why,
+  forMs: null,
+  next: beltCommand(next),
+});
 
 function waitsOf({ outcomes, unchecked }: Comparison): Wait[] {
-  const skipped = rangesBy(outcomes, ({ skippedConfig = [] }) => (skippedConfig.length > 0 ? [skippedConfig.join(', ')] : []));
+  const skipped = rangesBy(outcomes, ({ skippedConfig = [] }) =>
+    skippedConfig.length > 0 ? [skippedConfig.join(', ')] : [],
+  );
   const waits = skipped.map(([keys, range]) => {
     const command = ['bootstrap', '--restart-engine', range];
-    return wait(`engine_config (${keys}) awaits a restart of Docker Engine on ${range}. Run: ${beltCommand(command)}`, command);
+    return wait(
+      `engine_config (${keys}) awaits a restart of Docker Engine on ${range}. Run: ${beltCommand(command)}`,
+      command,
+    );
   });
 
   const failure = outcomeError(outcomes, 'compared with the settings');
   if (failure !== null) waits.push(wait(failure.message, ['plan']));
   if (unchecked.length > 0)
-    waits.push(wait(`The settings of ${compressNames(unchecked)} cannot be compared while it is down`, ['swarm', 'status']));
+    waits.push(
+      wait(`The settings of ${compressNames(unchecked)} cannot be compared while it is down`, ['swarm', 'status']),
+    );
   return waits;
 }
 
@@ -99,12 +117,20 @@ export async function planMachineSettings(ws: Workspace): Promise<KindPlan> {
   const comparison = await withSwarm(ws, ws.cluster(), (swarm) => compare(ws, swarm)).catch(failureIn);
   // This folder may lack the keys for a login.
   if (isBeltError(comparison))
-    return { changes: [], waits: [wait(`Failed to compare the machines' settings: ${comparison.message}`, ['doctor'])] };
+    return {
+      changes: [],
+      waits: [wait(`Failed to compare the machines' settings: ${comparison.message}`, ['doctor'])],
+    };
 
   const planned = rangesBy(comparison?.outcomes ?? [], (result) => result.planned.map(({ does }) => does));
   return {
     changes: planned.map(
-      ([does, name]): ResourceChange => ({ kind: 'machine', name, change: 'update', summary: `Machine ${name}: ${does}` }),
+      ([does, name]): ResourceChange => ({
+        kind: 'machine',
+        name,
+        change: 'update',
+        summary: `Machine ${name}: ${does}`,
+      }),
     ),
     waits: [...(comparison === null ? [] : waitsOf(comparison)), ...(await networkWaits(ws))],
   };

@@ -13,7 +13,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import { pushEndpoints, recordNodeAddresses } from '../../swarm/network/update-endpoints.ts';
 import { openPaths, syncServicePortsWithLock } from '../../workspace/network/network-plan.ts';
-import { syncFirewalls } from '../../workspace/network/sync-firewalls.ts';
+import { syncFirewalls } from '../../workspace/sync-firewalls.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { compressNames } from '../../range/compress.ts';
 import type { ApplyInput, KindInput, KindPlan, ResourceChange, ResourceKind } from '../declaration/resource-kind.ts';
 
-const sync = () => import('../../workspace/network/sync-firewalls.ts');
+const sync = () => import('../../workspace/sync-firewalls.ts');
 
 const change = (name: string, what: string): ResourceChange => ({
   kind: 'firewall',

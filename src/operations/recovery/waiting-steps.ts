@@ -57,7 +57,9 @@ export class WaitingSteps {
       },
       join: async (step, reportFailure) => {
         // The other steps' machines count too, or a step would wait for its only machine although that is a straggler.
-        await pipeline.wait(() => Math.min(pipeline.delayMs(step.on, STRAGGLER_MS), STRAGGLER_MS - pipeline.quietForMs));
+        await pipeline.wait(() =>
+          Math.min(pipeline.delayMs(step.on, STRAGGLER_MS), STRAGGLER_MS - pipeline.quietForMs),
+        );
         await this.#join(actions, step, reportFailure);
       },
     };

@@ -15,7 +15,8 @@ export type OutageEnds = Readonly<Record<string, number | null>>;
 const RETENTION_MS = 86_400_000;
 
 /** `DRIVER` or `DRIVER:REGION`. */
-export const scopeOf = ({ driver, region }: Pick<Outage, 'driver' | 'region'>): string => (region === null ? driver : `${driver}:${region}`);
+export const scopeOf = ({ driver, region }: Pick<Outage, 'driver' | 'region'>): string =>
+  region === null ? driver : `${driver}:${region}`;
 
 /** Whether `[DRIVER:]REGION[/ZONE]` is within the scope. Places have no driver in a cluster with one provider. */
 export function isWithin(place: string, scope: string): boolean {

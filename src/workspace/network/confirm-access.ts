@@ -20,7 +20,9 @@ export function admits(sources: readonly string[], address: string): boolean {
 export function allowedSources(ws: WorkspaceView, settings: Settings): string[][] {
   const drivers = new Set(Object.values(ws.cluster().state.machines).map(({ driver }) => driver));
   return [...drivers]
-    .filter((driver) => DRIVERS[driver]?.firewalls !== undefined && inForce(settings, driver, 'firewall')?.value !== false)
+    .filter(
+      (driver) => DRIVERS[driver]?.firewalls !== undefined && inForce(settings, driver, 'firewall')?.value !== false,
+    )
     .flatMap((driver) => {
       const sources = (settings.blocks[driver]?.['allow_from'] ?? settings.top.allow_from)?.value;
       return sources === undefined ? [] : [asList(sources)];

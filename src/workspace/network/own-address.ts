@@ -13,6 +13,7 @@ import type { Machine } from '../../machines/machine.ts';
 import { agentCache, withSwarm } from '../swarm-session.ts';
 import type { WorkspaceView } from '../workspace.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
+import { clusterFiles } from '../../state/cluster.ts';
 
 export interface DetectedAddress {
   readonly address: string;
@@ -104,7 +105,8 @@ async function byEcho({ ports, signal }: WorkspaceView): Promise<DetectedAddress
   }
 }
 
-const ownAddressFile = (ctx: WorkspaceView): string => path.join(ctx.cluster().files.folder, 'own-address');
+const ownAddressFile = (ctx: WorkspaceView): string =>
+  path.join(clusterFiles(ctx.home, ctx.clusterName).folder, 'own-address');
 
 function formerAddress(ctx: WorkspaceView): string | null {
   const file = ownAddressFile(ctx);

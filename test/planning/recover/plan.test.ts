@@ -21,6 +21,7 @@ function factsOf(conditions, more = {}, driver = 'ec2') {
   return {
     ...{ cluster: 'shop', nodes, isMesh: true, outages: [], hasCloudLists: true, engines: [], copies: [] },
     ...{ blockedAddress: null, unfinishedRestore: null, unfinishedRelocation: [], unfinishedRejoins: [], returned: [] },
+    ...{ superseded: [], failedRestarts: [], protection: { resumable: [], hasSchedule: false, backupFault: null } },
     quorum: ['none', 'lost', 'healthy', 'healthy'][running],
     ...more,
   };

@@ -48,7 +48,7 @@ const wasFenced = () => worker.lines.some((line) => line.includes('has replaced 
 async function callAs(state) {
   const sshPort = requireHostPort(worker.endpoint.address).port - 1;
   const machine = { name: 'node0', driver: 'local', publicIpv4: '127.0.0.1', sshPort };
-  const text = JSON.stringify([{ kind: 'firewall' }, { machine, state }]);
+  const text = JSON.stringify([{ kind: 'firewall' }, { kind: 'machine', machine, state }]);
   ({ revision } = await onLeader('notes.write', { name: 'deferred-0', text, revision }));
   await fenceLostMachines(manager.agent, manager.agent.manager, manager.agent.stopping);
 }

@@ -1,17 +1,27 @@
 /** Compares the clouds' firewalls with the settings, and changes them. */
-import { failureIn, isBeltError } from '../../errors.ts';
-import { DRIVERS } from '../../../drivers/registry.ts';
-import { scopeOf } from '../../planning/groups/outages.ts';
-import type { RuleChange } from '../../provision/firewall.ts';
-import { record } from '../../state/machine-records.ts';
-import { currentFleet } from '../inventory/clouds.ts';
-import { queryProvider } from '../provider-outage.ts';
-import type { Workspace, WorkspaceView } from '../workspace.ts';
-import { confirmAccess } from './confirm-access.ts';
-import { applyRules, byRegion, placesFor, planCluster, recordRules, refusePlan, serviceRulesOf } from './network-plan.ts';
-import { readOpenNodes } from './open-nodes.ts';
+import { failureIn, isBeltError } from '../errors.ts';
+import { DRIVERS } from '../../drivers/registry.ts';
+import { scopeOf } from '../planning/groups/outages.ts';
+import type { RuleChange } from '../provision/firewall.ts';
+import { record } from '../state/machine-records.ts';
+import { currentFleet } from './inventory/clouds.ts';
+import { queryProvider } from './provider-outage.ts';
+import type { Workspace, WorkspaceView } from './workspace.ts';
+import { confirmAccess } from './network/confirm-access.ts';
+import {
+  applyRules,
+  byRegion,
+  placesFor,
+  planCluster,
+  recordRules,
+  refusePlan,
+  serviceRulesOf,
+} from './network/network-plan.ts';
+import { readOpenNodes } from './network/open-nodes.ts';
+import { clusterExists } from '../state/cluster.ts';
 
 export const hasFirewalls = (ws: WorkspaceView): boolean =>
+  clusterExists(ws.home, ws.clusterName) &&
   Object.values(ws.cluster().state.machines).some(({ driver }) => DRIVERS[driver]?.firewalls !== undefined);
 
 /** The service ports of the stored settings. Invalid settings have opened none. */
@@ -48,7 +58,8 @@ export async function compareFirewalls(ws: WorkspaceView, unavailable: readonly 
       const compare = (signal: AbortSignal): Promise<RuleChange[]> => client.compare(tag, places, recorded, signal);
       const found = await queryProvider(ws, driver, compare, { region }).catch(failureIn);
       if (!isBeltError(found)) changes.push(...found);
-      else if (found.code === 'driver_unavailable') ws.tell('driver_silent', `Failed to read the firewall: ${found.message}`);
+      else if (found.code === 'driver_unavailable')
+        ws.tell('driver_silent', `Failed to read the firewall: ${found.message}`);
       else throw found;
     }
   return changes;
@@ -58,7 +69,10 @@ export async function compareFirewalls(ws: WorkspaceView, unavailable: readonly 
 export async function confirmFirewallChanges(ws: Workspace, changes: readonly RuleChange[]): Promise<void> {
   const sshSourcesIn = (rules: readonly string[]): string[] =>
     rules.flatMap((rule) => /^tcp 22 ([\d./]+)$/.exec(rule)?.[1] ?? []);
-  await confirmAccess(ws, { former: sshSourcesIn(changes.flatMap(({ removed }) => removed)), settings: await ws.settings() });
+  await confirmAccess(ws, {
+    former: sshSourcesIn(changes.flatMap(({ removed }) => removed)),
+    settings: await ws.settings(),
+  });
 }
 
 /** Applies the rules for the machines that the clouds list now. Throws `config` if a cloud would reject them. */
