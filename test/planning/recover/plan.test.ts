@@ -51,7 +51,7 @@ test.each([
     ['start', 'rebuild'],
   ],
   ['a worker before its data', { node1: 'gone' }, { copies: [LOST_COPY] }, ['workers', 'volumes']],
-  ['no replacement of an unreachable worker', { node1: 'unreachable' }, {}, []],
+  ['a restart instead of the replacement of an unreachable worker', { node1: 'unreachable' }, {}, ['restart']],
 ])('plans %s', (_title, conditions, more, kinds) => {
   expect(kindsOf(planRecovery(factsOf(conditions, more), {}))).toEqual(kinds);
 });
@@ -93,6 +93,9 @@ test('tries a stage once, and then names what is missing', () => {
   const facts = factsOf({ node1: 'off' });
   const tried = new Set(planRecovery(facts, {}).stages.flatMap(subjectsOf));
 
+  expect(kindsOf(planRecovery(facts, {}, tried))).toEqual(['abandon', 'workers']);
+
+  for (const subject of planRecovery(facts, {}, tried).stages.flatMap(subjectsOf)) tried.add(subject);
   expect(planRecovery(facts, {}, tried).stages).toEqual([]);
   expect(obstacleIn(facts)).toMatchObject({ code: 'refused', message: 'node1 is powered off.' });
 });
