@@ -88,6 +88,15 @@ function readHook({ folder }: Home, name: string): Hook | null {
   return { name, file, claim: { key: name, place: path.join('.belt/hooks', name), first: 'ask', does, hash } };
 }
 
+/** A node that is replaced under its own name leaves first. A last `post-leave` would deregister the running node. */
+function inOrderOfEffect(events: readonly HookEvent[], { leave = [], join = [] }: HookTargets): readonly HookEvent[] {
+  const joining = new Set(join);
+  if (!leave.some((name) => joining.has(name))) return events;
+
+  const isDeparture = (event: HookEvent): number => Number(event === 'leave' || event === 'rm');
+  return events.toSorted((a, b) => isDeparture(b) - isDeparture(a));
+}
+
 /**
  * Runs `action` between its hooks. Throws `failed`, `protected`, `refused` or `config` if a pre-hook fails or cannot
  * run. A failing post-hook is a warning. `failureOf` extracts the error from a result.
@@ -103,7 +112,7 @@ export async function withHooks<T>(
     return action();
   }
 
-  const pending = pendingHooks(ws, targets);
+  const pending = inOrderOfEffect(pendingHooks(ws, targets), targets);
   const hooks = await approvedHooks(ws, pending);
   if (hooks.size === 0) return action();
   const limit = await hookTimeout(ws);

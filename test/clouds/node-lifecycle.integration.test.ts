@@ -11,7 +11,7 @@ import { openCloud, REGIONS } from './regional-cloud.ts';
 
 vi.setConfig({ testTimeout: 600_000, hookTimeout: 600_000 });
 const [a, b, c, d] = REGIONS.hetzner;
-const HOOKS = ['pre-create', 'post-create', 'pre-join', 'post-join'];
+const HOOKS = ['create', 'bootstrap', 'join'].flatMap((event) => [`pre-${event}`, `post-${event}`]);
 let site;
 let firstSize;
 const json = async (command) => JSON.parse(await site.belt(`${command} --json`));

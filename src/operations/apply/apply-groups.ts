@@ -54,7 +54,7 @@ import { pendingError } from '../groups/pending.ts';
 
 /** What `apply` reads between taking the lease and its first round. */
 const LEASED_READS: readonly EarlyRead[] = [
-  ...recordReads('groups', 'load-balancers', 'facts'),
+  ...recordReads('groups', 'load-balancers', 'facts', ...PENDING_RECORDS),
   (reader) => reader.cluster('cluster.nodes', {}),
 ];
 

@@ -8,12 +8,16 @@ import { machinesToBootstrap } from '../../planning/groups/reconcile.ts';
 import { compressNames } from '../../range/compress.ts';
 import { throwBootstrapFailures } from '../../swarm/client/operations.ts';
 import { recordBootstrapped } from '../../swarm/client/record-bootstrap.ts';
-import { bootstrapsOf, NodePipeline } from '../lifecycle/pipeline.ts';
+import { type Arrival, bootstrapsOf, NodePipeline } from '../lifecycle/pipeline.ts';
 import { agentCache, requiresMeshSoFar, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { GroupContext } from './context.ts';
 import type { WaitProgress } from './wait-progress.ts';
 import { failureText } from '../../machines/outcome-error.ts';
+import type { SetupFailure } from '../../bootstrap/group-setup.ts';
+import type { Machine } from '../../machines/machine.ts';
+import { lacksSetup } from '../../planning/groups/setup-state.ts';
+import { setUpMachine } from '../lifecycle/set-up.ts';
 
 interface Session {
   readonly pipeline: NodePipeline;
@@ -25,6 +29,8 @@ export class EarlyBootstraps implements AsyncDisposable {
   /** Holds the cluster lock. Null while no machine is being bootstrapped. */
   #session: Session | null = null;
   readonly #managers: ReadonlySet<string>;
+  /** The results of the setups that have followed a bootstrap. The step `setup` takes them. */
+  readonly setups: Map<string, SetupFailure | null> = new Map();
 
   /** The workspace must have a shared lock, and so must the workspaces of the rounds. */
   constructor(ctx: GroupContext) {
@@ -48,7 +54,11 @@ export class EarlyBootstraps implements AsyncDisposable {
     const arrivals = machinesToBootstrap(desired, observed, groupState.current.history, rules)
       .filter((name) => !bootstrapped.has(name) && this.#session?.pipeline.has(name) !== true)
       .flatMap((name) => state.machines[name] ?? [])
-      .map((machine) => ({ machine, isManager: this.#managers.has(machine.name) }));
+      .map((machine) => ({
+        machine,
+        isManager: this.#managers.has(machine.name),
+        setUp: this.#setupOf(machine, observed),
+      }));
     if (arrivals.length > 0) {
       this.#session ??= await openSession(ws);
       this.#session.pipeline.add(arrivals, await requiresMeshSoFar(ws, state));
@@ -94,6 +104,17 @@ export class EarlyBootstraps implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#close();
+  }
+
+  #setupOf(machine: Machine, { members }: ObservedState): Arrival['setUp'] {
+    const { ws, desired, declared } = this.#ctx;
+    const owner = desired.groups.find(({ names }) => names.includes(machine.name));
+    const member = members.get(machine.name);
+    if (owner?.role !== 'worker' || member === undefined || !lacksSetup(owner, member)) return undefined;
+
+    const group = { name: owner.name, entry: declared.groups[owner.name] ?? {} };
+    return async (access, report) =>
+      void this.setups.set(machine.name, await setUpMachine(ws, access, { machine, group }, report));
   }
 
   #unreleased(): string[] {

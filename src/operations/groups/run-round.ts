@@ -41,7 +41,9 @@ import { releaseKeys } from '../hosts/release-keys.ts';
 import { destroyMachine } from '../../planning/steps/grants.ts';
 import { failureText } from '../../machines/outcome-error.ts';
 import { retireMachines } from '../lifecycle/retire.ts';
-import { noteSuccessors } from './note-successors.ts';
+import { noteSuccessors, renameSuccessors } from './note-successors.ts';
+import type { AdmitRequest } from '../lifecycle/admit.ts';
+import type { AdmitWithSetup } from './set-up-machines.ts';
 
 /** Nodes that are labeled in parallel. */
 const NODE_CONCURRENCY = 50;
@@ -133,7 +135,18 @@ export async function runRound(
     },
     join: (step) => join(ws, leader ?? reachable[0] ?? '', step, options, results),
     setup: async ({ on }, reportFailure) => {
-      await (await import('./set-up-machines.ts')).setUpMachines(ctx, observed, on, results);
+      const admit: AdmitWithSetup = async (names, setUp) => {
+        const step = {
+          do: 'join',
+          on: [...names],
+          why: 'join as soon as the setup has finished',
+          before: null,
+        } as const;
+        announceSteps(ws, [step]);
+        await join(ws, leader ?? reachable[0] ?? '', step, { ...options, setUp }, results);
+      };
+      const early = options.pipeline?.setups;
+      await (await import('./set-up-machines.ts')).setUpMachines(ctx, observed, on, { results, admit, early });
       reportFailure(
         Object.values({ ...results.rejectedSpecs, ...results.joinFailures })
           .slice(0, 1)
@@ -177,13 +190,15 @@ async function form(ws: Workspace, { members }: ObservedState, round: FormRound)
 
 async function create(
   { ws, desired, offers }: GroupContext,
-  { members }: ObservedState,
+  observed: ObservedState,
   { places }: Round,
   { on }: Step,
   results: RoundResults,
 ): Promise<void> {
   const group = desired.groups.find(({ names }) => names.includes(on[0] ?? ''));
   if (group === undefined) throw new Error('assertion failed: a created machine belongs to a group');
+  const { members, voters } = observed;
+  if (voters.length > 0) await withSwarm(ws, ws.cluster(), (swarm) => renameSuccessors(swarm, group, observed, on));
   await forgetRecords(ws, on);
   const refused = await orderForGroup(ws, offers.get(group.name) ?? [], on, places, group.role);
   const isUpdate = group.names.some((name) => {
@@ -249,10 +264,10 @@ async function join(
   ws: Workspace,
   by: string,
   { on, why }: Step,
-  { joiningManagers }: RoundOptions,
+  { joiningManagers, setUp }: RoundOptions & Pick<AdmitRequest, 'setUp'>,
   results: RoundResults,
 ): Promise<void> {
-  const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why, round: { joiningManagers } });
+  const outcomes = await joinSwarm(ws, { by, names: on, role: 'worker', why, round: { joiningManagers, setUp } });
   ws.signal.throwIfAborted();
   for (const outcome of outcomes) if (!outcome.ok) results.joinFailures[outcome.name] = failureText(outcome.error);
 }

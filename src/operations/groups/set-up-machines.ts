@@ -1,7 +1,7 @@
 /** The `setup` step of a round: runs each group's packages, files and scripts on its machines. */
 import type { SetupFailure } from '../../bootstrap/group-setup.ts';
 import { runAll } from '../../concurrency/run-all.ts';
-import type { Outcome } from '../../errors.ts';
+import { asBeltError, type Outcome } from '../../errors.ts';
 import { type Machine, SPEC_TAG } from '../../machines/machine.ts';
 import { type Group, ownersOf } from '../../planning/groups/group.ts';
 import type { ObservedState } from '../../planning/groups/observed-state.ts';
@@ -15,6 +15,7 @@ import { bootstrapMachines } from '../machines/bootstrap-machines.ts';
 import type { GroupContext } from './context.ts';
 import { failureText } from '../../machines/outcome-error.ts';
 import { setUpMachine, showSetupOutput } from '../lifecycle/set-up.ts';
+import type { AdmitRequest } from '../lifecycle/admit.ts';
 
 interface SetupResults {
   /** The groups to pause, with the reason. */
@@ -36,31 +37,72 @@ async function bootstrapFirst({ ws }: GroupContext, joining: readonly string[]):
   return outcomes.filter(({ ok }) => !ok);
 }
 
-/** Returns a failure or null for each of `targets`, in their order. */
-function setUpAll(
-  ctx: GroupContext,
-  targets: readonly (readonly [Machine, Group])[],
-): Promise<(SetupFailure | null)[]> {
-  const { ws } = ctx;
+type SetUp = NonNullable<AdmitRequest['setUp']>;
+/** Joins workers, each as soon as its setup has finished. */
+export type AdmitWithSetup = (names: readonly string[], setUp: SetUp) => Promise<void>;
+
+interface SetupStep {
+  readonly results: SetupResults;
+  readonly admit: AdmitWithSetup;
+  /** The setups that have run in the background. */
+  readonly early?: Map<string, SetupFailure | null> | undefined;
+}
+
+function setUpAll({ ws }: GroupContext, machines: readonly Machine[], setUp: SetUp): Promise<void> {
   return withSwarmAccess(ws, (access) =>
-    ws.during('bootstrap', 'setting up machines', targets.length, async (report) => {
-      const counts = { done: 0, failed: 0 };
-      const run = async ([machine, { name }]: readonly [Machine, Group]): Promise<SetupFailure | null> => {
-        const group = { name, entry: ctx.declared.groups[name] ?? {} };
-        const failure = await setUpMachine(ws, access, { machine, group }, report);
-        counts[failure === null ? 'done' : 'failed'] += 1;
-        report(counts);
-        return failure;
-      };
-      const outcomes = await runAll(targets, run, {
+    ws.during('bootstrap', 'setting up machines', machines.length, async (report) => {
+      await runAll(machines, (machine) => setUp(machine, access, report), {
         limit: access.limit,
         signal: ws.signal,
-        nameOf: ([{ name }]) => name,
+        nameOf: ({ name }) => name,
+        onDone: (_outcome, done, failed) => report({ done, failed }),
       });
-      ws.signal.throwIfAborted();
-      return outcomes.map((outcome) => (outcome.ok ? outcome.value : { error: outcome.error, output: [] }));
     }),
   );
+}
+
+/** Returns a failure or null for each machine that was reached. A stalled setup keeps no new worker from joining. */
+async function runSetups(
+  ctx: GroupContext,
+  { members, voters }: ObservedState,
+  names: readonly string[],
+  { results, admit, early }: SetupStep,
+): Promise<Map<string, SetupFailure | null>> {
+  const { ws, desired, declared } = ctx;
+  const owners = ownersOf(desired.groups);
+  const outcomes = new Map([...(early ?? [])].filter(([name]) => names.includes(name)));
+  for (const name of names) early?.delete(name);
+  const setUp: SetUp = async (machine, access, report) => {
+    const { name } = owners.get(machine.name) as Group;
+    const group = { name, entry: declared.groups[name] ?? {} };
+    const failure = await setUpMachine(ws, access, { machine, group }, report).catch((cause: unknown) => ({
+      error: asBeltError(cause),
+      output: [],
+    }));
+    outcomes.set(machine.name, failure);
+    if (failure !== null) throw failure.error;
+  };
+
+  const due = names.filter((name) => !outcomes.has(name));
+  const joining = due.filter((name) => owners.get(name)?.role !== 'none' && members.get(name)?.node === null);
+  const workers = joining.filter((name) => owners.get(name)?.role === 'worker');
+  const admitted = voters.length > 0 && workers.length > 1 ? workers : [];
+  if (admitted.length > 0) await admit(admitted, setUp);
+  for (const name of admitted) if (outcomes.get(name)) delete results.joinFailures[name];
+
+  const others = due.filter((name) => !admitted.includes(name));
+  if (others.length === 0) return outcomes;
+
+  for (const outcome of await bootstrapFirst(
+    ctx,
+    joining.filter((name) => others.includes(name)),
+  )) {
+    if (!outcome.ok && voters.length === 0) throw outcome.error;
+    if (!outcome.ok) results.joinFailures[outcome.name] = failureText(outcome.error);
+  }
+  const ready = others.filter((name) => results.joinFailures[name] === undefined);
+  await setUpAll(ctx, await requireMachines(ws, ws.cluster(), ready), setUp);
+  return outcomes;
 }
 
 /** Shows the output of the group's first failure, and returns the reason for its pause. */
@@ -78,21 +120,18 @@ export async function setUpMachines(
   ctx: GroupContext,
   observed: ObservedState,
   names: readonly string[],
-  results: SetupResults,
+  step: SetupStep,
 ): Promise<void> {
   const { ws, desired, groupState } = ctx;
+  const { results } = step;
   const owners = ownersOf(desired.groups);
-  const joining = names.filter(
-    (name) => owners.get(name)?.role !== 'none' && observed.members.get(name)?.node === null,
-  );
-  for (const outcome of await bootstrapFirst(ctx, joining)) {
-    if (!outcome.ok && observed.voters.length === 0) throw outcome.error;
-    if (!outcome.ok) results.joinFailures[outcome.name] = failureText(outcome.error);
-  }
-  const ready = names.filter((name) => results.joinFailures[name] === undefined);
-  const machines = await requireMachines(ws, ws.cluster(), ready);
+  const byName = await runSetups(ctx, observed, names, step);
+  ws.signal.throwIfAborted();
+
+  const reached = names.filter((name) => byName.has(name));
+  const machines = await requireMachines(ws, ws.cluster(), reached);
   const targets = machines.map((machine) => [machine, owners.get(machine.name) as Group] as const);
-  const outcomes = await setUpAll(ctx, targets);
+  const outcomes = machines.map(({ name }) => byName.get(name));
   const changes: Record<string, string> = {};
   for (const [at, [{ name, tags }, { mark }]] of targets.entries())
     if (outcomes[at] === null) changes[name] = mark;

@@ -27,6 +27,8 @@ import { GroupState, type StoredGroups } from '../declaration/group-state.ts';
 import { type Arrival, bootstrapsOf, NodePipeline, type Prepared } from './pipeline.ts';
 import { type DueSetup, dueSetups, recordSetups, requireSetup } from './set-up.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
+import { journalDecision, journalOf, namesOfEntry } from '../../swarm/records/journal.ts';
+import { unfinishedIn } from '../../swarm/records/unfinished.ts';
 
 /** What the cluster knows about the nodes that it expects. */
 export interface NodeIntent {
@@ -45,6 +47,8 @@ export async function readIntent(swarm: RecordClient): Promise<NodeIntent> {
 
 export interface AdmitRequest extends JoinRequest {
   readonly intent: NodeIntent;
+  /** The setup of a caller that records it itself. A machine does not join if it throws. */
+  readonly setUp?: ((machine: Machine, access: SwarmAccess, report: Report) => Promise<void>) | undefined;
 }
 
 export class Admission implements AsyncDisposable {
@@ -111,9 +115,12 @@ export class Admission implements AsyncDisposable {
     return bare.some(({ name }) => this.#request.role === 'manager' || managers.some((one) => one.name === name));
   }
 
-  #setupOf({ name }: Machine): Arrival['setUp'] {
-    const due = this.#setups.get(name);
-    return due && ((access) => requireSetup(this.#ws, access, due, this.#report));
+  #setupOf(machine: Machine): Arrival['setUp'] {
+    const { setUp } = this.#request;
+    if (setUp !== undefined) return (access, report) => setUp(machine, access, report);
+
+    const due = this.#setups.get(machine.name);
+    return due && ((access, report) => requireSetup(this.#ws, access, due, report));
   }
 
   async #awaitBatch(): Promise<void> {
@@ -160,6 +167,7 @@ export class Admission implements AsyncDisposable {
     const failures = await applyIntent(this.#access, joined, this.#request.intent);
     for (const failure of failures) this.#outcomes.set(failure.name, failure);
     await endPending(
+      this.#ws,
       this.#access.swarm,
       joined.filter((name) => this.#outcomes.get(name)?.ok),
       this.#request.intent,
@@ -189,11 +197,26 @@ export async function applyIntent(
   return (await applySettings(access, settings)).filter((outcome) => !outcome.ok);
 }
 
-function endPending(swarm: Swarm, names: readonly string[], { pending }: NodeIntent): Promise<void> {
-  return clearPendingNodes(
-    swarm,
-    names.filter((name) => endsWithAdmission(pending.get(name))),
-  );
+/**
+ * Ends the replacement of nodes that are back, or were removed for good. An unfinished `belt recover` of them ends too, or
+ * its rerun would recreate them.
+ */
+export async function endPending(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  names: readonly string[],
+  { pending }: Pick<NodeIntent, 'pending'>,
+): Promise<void> {
+  const ended = names.filter((name) => endsWithAdmission(pending.get(name)));
+  if (ended.length === 0) return;
+
+  await clearPendingNodes(swarm, ended);
+  if (ws.command === 'recover') return;
+
+  const unfinished = unfinishedIn(await journalOf(swarm), ws.ports.now()).filter(({ action }) => action === 'recover');
+  const settled = unfinished.flatMap(namesOfEntry).filter((name) => ended.includes(name));
+  if (settled.length > 0)
+    await journalDecision(swarm, { action: 'recover', on: settled, why: `ended by ${ws.command}` });
 }
 
 export async function admitNodes(

@@ -2,11 +2,11 @@
 import { throwFailure } from '../../machines/outcome-error.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
-import { clearPendingNodes, endsWithAdmission, readPendingNodes } from '../../swarm/records/pending-nodes.ts';
+import { endsWithAdmission, readPendingNodes } from '../../swarm/records/pending-nodes.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { applyIntent, readIntent } from './admit.ts';
+import { applyIntent, endPending, readIntent } from './admit.ts';
 import { afterNodesChanged } from './nodes-changed.ts';
 
 async function readUnfinished(swarm: Swarm): Promise<string[]> {
@@ -27,6 +27,6 @@ export async function finishAdmissions(origin: Workspace): Promise<void> {
     const [names, intent] = await Promise.all([readUnfinished(swarm), readIntent(swarm)]);
     throwFailure(await applyIntent({ swarm, signal: ws.signal }, names, intent));
     await afterNodesChanged(ws, swarm);
-    await clearPendingNodes(swarm, names);
+    await endPending(ws, swarm, names, intent);
   });
 }

@@ -8,6 +8,9 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { loadKinds } from '../declaration/kind-hooks.ts';
 import type { ResourceKind } from '../declaration/resource-kind.ts';
 import { runAll } from '../../concurrency/run-all.ts';
+import { together } from '../../concurrency/together.ts';
+import { readPendingNodes } from '../../swarm/records/pending-nodes.ts';
+import { endPending } from './admit.ts';
 
 interface Failure {
   readonly what: string;
@@ -59,7 +62,7 @@ export async function afterNodesChanged(ws: Workspace, swarm: Swarm, store?: Sta
 }
 
 /** {@link afterNodesChanged} for a command that may have given up the quorum. The recovery then runs the hook. */
-export async function afterNodesChangedIfLed(ws: Workspace): Promise<void> {
+export async function afterNodesChangedIfLed(ws: Workspace, removed: readonly string[] = []): Promise<void> {
   if (!ws.cluster().exists || agentCache(ws.cluster().files).managers.length === 0) return;
 
   await withSwarm(ws, ws.cluster(), async (swarm) => {
@@ -67,7 +70,20 @@ export async function afterNodesChangedIfLed(ws: Workspace): Promise<void> {
     if (isBeltError(survey) || survey.leader === null) return;
 
     // A leader takes some seconds to notice that it has lost its quorum.
-    const failures = (await repairAll(ws, swarm)).filter(({ error }) => error.code !== 'no_quorum');
-    reportFailures(ws, failures);
+    const [failures, error] = await together(repairAll(ws, swarm), giveUp(ws, swarm, removed).catch(failureIn));
+    if (error !== undefined) failures.push({ what: 'pending nodes', error });
+    reportFailures(
+      ws,
+      failures.filter((one) => one.error.code !== 'no_quorum'),
+    );
   });
+}
+
+/** A lost manager stays pending, so that a rebuild restores the topology. */
+async function giveUp(ws: Workspace, swarm: Swarm, removed: readonly string[]): Promise<void> {
+  if (removed.length === 0) return;
+
+  const pending = await readPendingNodes(swarm);
+  const names = removed.filter((name) => pending.get(name)?.cause === 'replaced');
+  await endPending(ws, swarm, names, { pending });
 }

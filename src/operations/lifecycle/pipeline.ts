@@ -29,7 +29,7 @@ export interface Arrival {
   /** A future manager needs the port on which a machine passes Node.js on to its neighbors. */
   readonly isManager: boolean;
   readonly hasAgent?: boolean;
-  readonly setUp?: ((access: SwarmAccess) => Promise<void>) | undefined;
+  readonly setUp?: ((access: SwarmAccess, report: Report) => Promise<void>) | undefined;
 }
 
 export interface Prepared {
@@ -241,7 +241,14 @@ export class NodePipeline implements AsyncDisposable {
       const job = this.#queue.shift();
       if (job === undefined) return;
 
-      const run: Promise<void> = prepare(this.#access, job).then((prepared) => {
+      const report: Report = ({ note }) => {
+        if (note === undefined) return;
+        this.#steps.set(job.machine.name, note);
+        this.report({ note });
+      };
+      const run: Promise<void> = prepare(this.#access, job, report).then((prepared) => {
+        this.#steps.delete(prepared.name);
+        this.reportAwaited();
         this.#running.delete(run);
         this.#pending.delete(prepared.name);
         this.#lastFinishedAt = performance.now();
@@ -254,13 +261,13 @@ export class NodePipeline implements AsyncDisposable {
   }
 }
 
-async function prepare(access: SwarmAccess, job: Job): Promise<Prepared> {
+async function prepare(access: SwarmAccess, job: Job, report: Report): Promise<Prepared> {
   const { name } = job.machine;
   const bootstrap = job.hasAgent === true ? null : await bootstrapOne(access, job);
   if (bootstrap?.ok === false) return { name, bootstrap, error: bootstrap.error };
 
   try {
-    await job.setUp?.(access);
+    await job.setUp?.(access, report);
     return { name, bootstrap, error: null };
   } catch (cause) {
     return { name, bootstrap, error: asBeltError(cause, 'failed', { machine: name }) };

@@ -276,7 +276,7 @@ async function remove(ws: Workspace, names: readonly string[], options: Evacuati
     [...outcomes.values()].flatMap(({ ok, name }) => (ok ? [name] : [])),
   );
   if (hadEngines) await releaseHoldsOn(ws, names);
-  if (hadNodes) await afterNodesChangedIfLed(ws);
+  if (hadNodes) await afterNodesChangedIfLed(ws, names);
   return [...outcomes.values()];
 }
 

@@ -36,7 +36,7 @@ import { refuseLockout, warnOfJoinerConflicts } from '../servers/ongoing-conflic
 import { endWithPreview } from '../preview.ts';
 import { warnOfFullGroups } from './full-groups.ts';
 import { isAgentDown, isAgentUnknown } from '../../planning/nodes/liveness.ts';
-import { Admission, type NodeIntent, readIntent } from '../lifecycle/admit.ts';
+import { Admission, type AdmitRequest, type NodeIntent, readIntent } from '../lifecycle/admit.ts';
 import { afterNodesChanged } from '../lifecycle/nodes-changed.ts';
 
 export interface JoinSwarmRequest {
@@ -54,6 +54,7 @@ export interface JoinSwarmRequest {
   readonly round?: {
     /** Managers that may still be joining. They keep their firewall rules, and their ports are checked too. */
     readonly joiningManagers?: readonly string[] | undefined;
+    readonly setUp?: AdmitRequest['setUp'];
   };
 }
 
@@ -112,7 +113,8 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
     let joined: Outcome<Joined>[] = [];
     await ws.during('join', 'joining nodes', machines.length, async (report) => {
       const { managers, intent } = planned;
-      await using admission = new Admission(ws, access, { machines, role, managers, joiningManagers, intent }, report);
+      const admitted = { machines, role, managers, joiningManagers, intent, setUp: round?.setUp };
+      await using admission = new Admission(ws, access, admitted, report);
       const actions: Actions = {
         open: async () => void (await applyRules(ws, store, network)),
         forget: ({ on: [of = ''] }) => takeOverAddress(swarm, machines[0]?.name ?? '', of),

@@ -8,7 +8,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { StepContext } from '../../swarm/recovery/rebuild.ts';
 import { type Batch, type FormerMachines, planRecreate } from '../../planning/recovery/recreate-plan.ts';
 import { awaitMachinesUp } from '../../workspace/booting-machines.ts';
-import { hasHooks, withHooks } from '../../workspace/hooks.ts';
+import { hasHooks, joinHookTargets, withHooks } from '../../workspace/hooks.ts';
 import { listClouds } from '../../workspace/inventory/clouds.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { checkTargets, type RegionMove, relocatedMachines } from './relocate-machines.ts';
@@ -215,7 +215,7 @@ export function startRecovery(
   const machines = new Map<string, Machine>(Object.entries(open.store.state.machines));
   const pipeline = new NodePipeline(access, report);
   const steps = new WaitingSteps(access, pipeline);
-  // A post-create hook expects running machines.
+  // A post-create hook expects running machines, and a pre-bootstrap hook must precede the pipeline.
   const wait = hasHooks(ws.home);
   const create: Action = async () => {
     const ordered: Machine[] = [];
@@ -234,12 +234,13 @@ export function startRecovery(
       ordered.push(...created);
     }
     access.swarm.meet(ordered);
+    if (wait) return;
     pipeline.addOrdered(ordered, { ws, open, managers, onUp: (machine) => void machines.set(machine.name, machine) });
   };
   const admitWithHooks: Admit = (through, request, progress) => {
     const names = request.machines.map(({ name }) => name);
     const failureOf = (outcomes: readonly Outcome<unknown>[]): BeltError | null => outcomeError(outcomes, 'joined');
-    return withHooks(ws, { join: names }, () => admit(through, request, progress), failureOf);
+    return withHooks(ws, joinHookTargets(ws, names), () => admit(through, request, progress), failureOf);
   };
   return {
     context: { access, machines, report, admit: admitWithHooks },

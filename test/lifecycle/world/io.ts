@@ -305,7 +305,10 @@ export class ProcessIo {
   /** The socket on which the driver `generic` waits for an SSH banner. */
   greet({ host }) {
     const socket = new PassThrough();
-    if (this.#at(host)) socket.write('SSH-2.0\n');
+    if (!this.#at(host)) return socket;
+
+    queueMicrotask(() => socket.emit('connect'));
+    socket.write('SSH-2.0\n');
     return socket;
   }
 

@@ -34,6 +34,7 @@ import { GroupState } from '../../declaration/group-state.ts';
 import { type GroupRow, listGroups } from '../../groups/manage-groups.ts';
 import { CHECKS, findProblems } from '../../status/find-problems.ts';
 import { readFactsCache } from '../../../workspace/facts/cache.ts';
+import { readPendingNodes } from '../../../swarm/records/pending-nodes.ts';
 
 /** How long the controller may take to become active and report a check, beyond its interval, ms. */
 const CONTROLLER_MS = 60_000;
@@ -147,6 +148,19 @@ function unfencedProblems(ws: Workspace): Problem[] {
     .map((name) => warning(`deferred/power/${name}`, `The cloud has not powered off ${name}`, cmd`belt network apply`));
 }
 
+/** An interrupted `belt apply` may have removed lost nodes, and not joined their successors. */
+async function unjoinedProblems(ws: Workspace, swarm: Swarm): Promise<Problem[]> {
+  const { machines } = ws.cluster().state;
+  const pending = [...(await readPendingNodes(swarm))];
+  const names = pending.flatMap(([name, { cause }]) => (cause === 'replaced' && name in machines ? name : []));
+  if (names.length === 0) return [];
+
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
+  return names
+    .filter((name) => !nodes.some((node) => node.name === name))
+    .map((name) => warning(`node/${name}`, `The replacement of ${name} has not joined the swarm`, cmd`belt apply`));
+}
+
 /** A rerun would end here again. */
 function withoutRecover(problem: Problem): Problem {
   const others = problem.commands.filter((command) => command !== RECOVER);
@@ -164,7 +178,11 @@ async function readLeft(ws: Workspace, swarm: Swarm, { since, backupFailure }: P
   if (readFactsCache(ws).facts['backup']?.value === 'off') ignored.push('backup/off');
   // A check that has failed proves nothing.
   const counts = ({ id }: Problem): boolean => isInScope(id, ['check', ...UNPROTECTED]) && !isInScope(id, ignored);
-  const left = [...problems.filter(counts).map(withoutRecover), ...unfencedProblems(ws)];
+  const left = [
+    ...problems.filter(counts).map(withoutRecover),
+    ...unfencedProblems(ws),
+    ...(await unjoinedProblems(ws, swarm)),
+  ];
   const lacksBackup = backupFailure !== null && (backups.lastComplete?.takenAt ?? 0) < (since ?? 0);
   if (lacksBackup)
     left.push(
