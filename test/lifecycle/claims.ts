@@ -109,14 +109,16 @@ function missingWorkers(process, { world }) {
   return members.length < workers && `only ${members.length} of ${workers} workers have size ${size}`;
 }
 
-function listedVolumes({ words, stdout, dataAtStart }, ledger) {
+function listedVolumes({ words, stdout, stderr, dataAtStart }, ledger) {
   if (!words.includes('--json')) return false;
   const rows = JSON.parse(stdout);
   for (const { machine, name, data, place } of dataAtStart) {
     if (!machine.isOn || machine.isCutOff || !usersOf(machine, name).some(({ state }) => state === 'running')) continue;
     const { status, copy } = rows.find((row) => row.node === machine.name && row.name === name) ?? {};
     const isDecided = ledger.datasets.get(data.dataset).accepted.length === 1;
-    if (status !== 'protected' || (isDecided && !/current|undecided/.test(copy)))
+    // Without a manager, belt cannot read which copy is current.
+    const isUnknown = copy === null && stderr.includes('warning');
+    if (status !== 'protected' || (isDecided && !isUnknown && !/current|undecided/.test(copy)))
       return `it lists ${place} as ${status}, ${copy}`;
   }
   const wrong = rows.find(
