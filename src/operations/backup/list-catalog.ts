@@ -1,4 +1,6 @@
 /** `belt backup ls`, `show` and `verify`, for every format. They require no running cluster. */
+import { existsSync } from 'node:fs';
+
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { chooseBackup } from '../../planning/backups/choose.ts';
 import { hasRunningBackup, readBackupState } from '../../swarm/backups/record.ts';
@@ -6,11 +8,11 @@ import type { Swarm } from '../../swarm/client/swarm.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { OpenBackup } from '../backup-store/backup-files.ts';
-import type { DestinationChoice } from '../backup-store/destination.ts';
+import { type DestinationChoice, usedLocations } from '../backup-store/destination.ts';
 import { isNamedFile } from '../backup-store/formats/named-file.ts';
 import type { FileEntry } from '../backup-store/formats/separate-files.ts';
 import { type AnyEntry, type BackupChoice, findBackup, listBackupsFor } from '../backup-store/list-backups.ts';
-import { requireDirectory } from '../backup-store/store-access.ts';
+import { isStoreUrl, requireDirectory } from '../backup-store/store-access.ts';
 import { describerIn, type ListedBackup, type VerifiedBackup, verifyEntry } from './inspect-backups.ts';
 import { describeFile, openStateFile } from './inspect-files.ts';
 import { archiveSource } from './data/restore-copy.ts';
@@ -41,10 +43,17 @@ export async function listCatalog(ws: WorkspaceView, choice: DestinationChoice):
   if (!rows.some(({ isLatest }) => isLatest)) for (const { code, message } of warnings) ws.tell(code, message);
   if (rows.length > 0 || !isBeltError(latest)) return rows;
 
-  if (choice.location === undefined)
+  if (choice.location === undefined) {
+    warnOfMissingDirectory(ws);
     await withSwarm(ws, ws.cluster(), (swarm) => explainEmptyList(ws, swarm)).catch(failureIn);
-  else if (list.catalogs.length === 0) ws.tell('backup_note', latest.message);
+  } else if (list.catalogs.length === 0) ws.tell('backup_note', latest.message);
   return rows;
+}
+
+function warnOfMissingDirectory(ws: WorkspaceView): void {
+  const [last] = usedLocations(ws);
+  if (last !== undefined && !isStoreUrl(last) && !existsSync(last))
+    ws.tell('old_backup', `Cannot read the backups in ${last}: the directory does not exist. Is its disk mounted?`);
 }
 
 async function explainEmptyList(ws: WorkspaceView, swarm: Swarm): Promise<void> {

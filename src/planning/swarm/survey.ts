@@ -264,7 +264,7 @@ function slowManagers(names: readonly string[], causes: readonly string[]): Belt
   const range = compressNames(names);
   return new BeltError('no_quorum', [`Timed out waiting for ${range}`, ...causes].join('. '), {
     hint: {
-      commands: [cmd`belt exec ${range} -- uptime`],
+      commands: [cmd`belt exec ${range} -- uptime`, RECOVER],
       text: 'Check for high load, low memory or a paused machine.',
     },
   });

@@ -119,6 +119,19 @@ export const FENCE_STORIES = {
     off('mg0 mg1 mg2'),
     rows(2),
   ],
+  'a restore does not reuse former managers that are running with a quorum': [
+    BACKED_UP,
+    isolate('mg0', 'mg1', 'mg2'),
+    refused('backup restore latest --create', 5, 'running with a quorum', 'next: belt recover'),
+    off(''),
+  ],
+  'recover names the fence of a rebuild that follows the start of a worker': [
+    BACKED_UP,
+    setUp('stop node2'),
+    isolate('mg0', 'mg1'),
+    refused('recover', 5, 'power off the unreachable machines', 'next: .*--allow-split-brain'),
+    off('node2'),
+  ],
   'a relocation requires consent to copy the data of a machine that it cannot power off': [
     BACKED_UP,
     [{ do: 'lose-regions', regions: ['a'] }, wait(30)],

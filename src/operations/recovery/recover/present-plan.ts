@@ -44,7 +44,7 @@ export interface PresentedPlan extends PlanText {
   /** The steps of the first stage. */
   readonly firstSteps: readonly Step[];
   readonly backups: PlannedBackups;
-  /** Whether the first stage replaces managers that are running with a quorum. */
+  /** Whether the plan replaces managers that are running with a quorum. */
   readonly requiresSplitBrain: boolean;
 }
 
@@ -133,10 +133,16 @@ function describeErasure(stages: readonly Stage[], facts: RecoveryFacts): string
 
 const HAS_PREVIEW: readonly Stage['kind'][] = ['rebuild', 'relocate', 'restore'];
 
-async function detailsOf(ws: Workspace, stage: Stage, context: StageContext, isFirst: boolean): Promise<Details> {
+/** Whether no earlier stage can change what `stage` does. Starting workers changes nothing about a rebuild. */
+function isSettled(stage: Stage, [first, second]: readonly Stage[]): boolean {
+  const startsWorkers = first?.kind === 'start' && first.nodes.every(({ role }) => role === 'worker');
+  return stage === first || (startsWorkers && stage === second && stage.kind === 'rebuild' && stage.lacksQuorum);
+}
+
+async function detailsOf(ws: Workspace, stage: Stage, context: StageContext, isKnown: boolean): Promise<Details> {
   // A relocation's preview has its own notes.
-  const own = isFirst && stage.kind === 'relocate' ? [] : await notesOf(ws, stage, context);
-  const preview = isFirst && HAS_PREVIEW.includes(stage.kind) ? await previewStage(ws, stage, context) : null;
+  const own = isKnown && stage.kind === 'relocate' ? [] : await notesOf(ws, stage, context);
+  const preview = isKnown && HAS_PREVIEW.includes(stage.kind) ? await previewStage(ws, stage, context) : null;
 
   return {
     steps: preview?.steps.length ? preview.steps : plannedSteps(ws, stage),
@@ -149,7 +155,7 @@ async function detailsOf(ws: Workspace, stage: Stage, context: StageContext, isF
 export const plannedSteps = (ws: Workspace, stage: Stage): Step[] =>
   stepsOfStage(stage, ws.clusterName, (copy) => plannedIdOf(ws.choice.plannedBackups, copy));
 
-/** A prompt, `--yes` and `--dry-run` show this plan. Only the first stage has a preview, because the others depend on it. */
+/** A prompt, `--yes` and `--dry-run` show this plan. A stage that depends on an earlier one has no preview. */
 export async function presentPlan(
   origin: Workspace,
   stages: readonly Stage[],
@@ -160,7 +166,7 @@ export async function presentPlan(
   const summary = describeFaults(context.facts, placesIn(context.facts));
   const details: Details[] = [];
   for (const stage of stages) {
-    const own = await detailsOf(ws, stage, context, stage === stages[0]).catch(failureIn);
+    const own = await detailsOf(ws, stage, context, isSettled(stage, stages)).catch(failureIn);
     if (isBeltError(own)) throw withFaults(own, summary);
     details.push(own);
   }
@@ -172,6 +178,6 @@ export async function presentPlan(
     warnings: [...new Set(details.flatMap(({ warnings }) => warnings))],
     firstSteps: details[0]?.steps ?? [],
     backups,
-    requiresSplitBrain: details[0]?.requiresSplitBrain === true,
+    requiresSplitBrain: details.some(({ requiresSplitBrain }) => requiresSplitBrain),
   };
 }

@@ -1,7 +1,10 @@
 /** The machines that a cluster restore replaces may be cut off rather than dead. */
-import { cmd } from '../../../hint.ts';
-import { mayBeRunning } from '../../../planning/lifecycle/fence.ts';
-import type { Succession } from '../../../planning/lifecycle/succession.ts';
+import { BeltError, CONNECT_FAILURE, STILL_RUNNING } from '../../../errors.ts';
+import { cmd, RECOVER } from '../../../hint.ts';
+import { isSameMachine } from '../../../machines/identity.ts';
+import { quorumOf } from '../../../planning/topology/quorum.ts';
+import { decideFence, mayBeRunning } from '../../../planning/lifecycle/fence.ts';
+import { describeRunningQuorum, type Succession } from '../../../planning/lifecycle/succession.ts';
 import type { MachineFleet } from '../../../planning/machines/fleet.ts';
 import { formerManagers } from '../../../planning/recovery/recreate-plan.ts';
 import type { ObservedMachines } from '../../../planning/recovery/restore-machines.ts';
@@ -46,6 +49,33 @@ export function planRestoreFence(ws: WorkspaceView, replaced: Replaced): Promise
     health === null && !wrong && isLeftBehind(machine) ? (recorded[machine] ?? []) : [],
   );
   return planSuccession(ws, { former: [...lost, ...silent], voters, restored: restoredNodes(source), lists: fleet });
+}
+
+/**
+ * A restore cannot power off the former managers that it uses again. Throws `refused` if those that do not answer are
+ * running, and may have a quorum. A refused connection means that no agent runs there.
+ */
+export function refuseRunningSuccessors(
+  { source, machines, fleet }: Pick<Replaced, 'source' | 'machines' | 'fleet'>,
+  { voters, fence }: Succession,
+): void {
+  const silent = machines.answers.filter(
+    ({ health, wrong, failure }) => health === null && !wrong && failure?.reason !== CONNECT_FAILURE.refused,
+  );
+  const former = source.backup.machines.filter(
+    ({ name }) => voters.includes(name) && silent.some(({ machine }) => machine === name),
+  );
+  const running = decideFence(former, fleet).powerOff;
+  const isUnfenced = running.some((machine) => !fence.powerOff.some((one) => isSameMachine(one, machine)));
+  if (machines.allowSplitBrain || !isUnfenced || running.length < quorumOf(voters.length)) return;
+
+  throw new BeltError('refused', describeRunningQuorum(running.map(({ name }) => name)).slice(0, -1), {
+    reason: STILL_RUNNING,
+    hint: {
+      commands: [RECOVER],
+      text: 'A restore would erase their state. Pass --allow-split-brain to restore onto them anyway.',
+    },
+  });
 }
 
 const confirm = (

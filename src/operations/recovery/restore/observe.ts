@@ -51,7 +51,7 @@ import type { RestoreSource } from './source.ts';
 import { findStatelessManagers, withoutManagers } from '../../../swarm/recovery/stateless-managers.ts';
 import { savedGroups } from '../restore-groups.ts';
 import type { Succession } from '../../../planning/lifecycle/succession.ts';
-import { planRestoreFence } from './fence-restore.ts';
+import { planRestoreFence, refuseRunningSuccessors } from './fence-restore.ts';
 
 export interface Observation extends ObservedRestore {
   readonly recreation: Recreation | null;
@@ -149,6 +149,8 @@ export async function observeRestore(
   const isSettled = request.allowFrom !== undefined || observed.machines.answers.some(({ health }) => health !== null);
   const running = (recreation?.fleet ?? fleet)?.machines.filter(({ status }) => status === 'active') ?? [];
   const notes = await checkOperatorAccess(ws, recreation?.batches ?? [], { isSettled, running });
+  // An interrupted run may have left its own managers unreachable.
+  if (!observed.isRerun) refuseRunningSuccessors({ source, machines: observed.machines, fleet }, observed.succession);
   if (relocation !== null) {
     const records = savedRecords(full?.setup.records ?? {});
     notes.unshift(...describeRelocation(relocation), ...(await describeAddresses(ws, records, relocation)));
