@@ -25,7 +25,8 @@ const desired = desiredStateOf({
 const LEADERS_NOW = Date.UTC(2020, 0);
 const healthy = forecast(desired, EMPTY_STATE, NO_HISTORY, RULES).observed;
 let [observed, text] = [healthy, null as string | null];
-const cluster = (call: string, params: { text?: string }) => {
+const cluster = (call: string, params: { name?: string; text?: string }) => {
+  if (params.name !== 'groups') return Promise.resolve({ text: null, revision: 0, now: LEADERS_NOW });
   if (call === 'notes.write') text = params.text ?? null;
   return Promise.resolve({ text, revision: 1, now: LEADERS_NOW });
 };

@@ -30,8 +30,9 @@ test('keeps service ports from a driver block open', async () => {
   expect([exit, stdout]).toEqual([0, 'Firewall rules and addresses are up to date\n']);
   expect(sources(80)).toEqual(['tcp 192.0.2.0/24']);
   // No node has the label yet.
-  expect((await fixture.belt('cluster', 'update', 'ec2.open_on=tier=web')).exit).toBe(0);
-  expect((await fixture.belt('network', 'apply')).stdout).toBe('us-east-1: closed tcp 80 192.0.2.0/24\n');
+  const updated = await fixture.belt('cluster', 'update', 'ec2.open_on=tier=web');
+  expect(updated.exit).toBe(0);
+  expect(updated.stdout + updated.stderr).toContain('us-east-1: closed tcp 80 192.0.2.0/24');
   expect(sources(80)).toEqual([]);
 });
 
