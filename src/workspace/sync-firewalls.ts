@@ -55,15 +55,11 @@ export async function compareFirewalls(ws: WorkspaceView, unavailable: readonly 
     for (const [region, places] of byRegion(client, placesFor(driver, planned, open))) {
       if (unavailable.includes(driver) || unavailable.includes(scopeOf({ driver, region }))) continue;
 
-      const compare = (signal: AbortSignal): Promise<RuleChange[]> =>
-        client.compare(tag, places, recorded, signal).catch(async (error: unknown) => {
-          // A region that fails in any way while the others work is an outage.
-          if (region !== null) await client.checkRegion?.(tag, region, signal);
-          throw error;
-        });
+      const compare = (signal: AbortSignal): Promise<RuleChange[]> => client.compare(tag, places, recorded, signal);
       const found = await queryProvider(ws, driver, compare, { region }).catch(failureIn);
       if (!isBeltError(found)) changes.push(...found);
-      else if (found.code === 'driver_unavailable')
+      // A failing region may answer with any error, and must not keep the others from changing.
+      else if (found.code === 'driver_unavailable' || (region !== null && found.code.startsWith('driver')))
         ws.tell('driver_silent', `Failed to read the firewall: ${found.message}`);
       else throw found;
     }
