@@ -307,9 +307,12 @@ function leftDrainedWarnings({ pendingReverts, rows }: NodeChangeContext, { step
 
 /** The hook events that these steps cause. An order runs the hooks of its machines' creation. */
 function hookTargetsOf(ws: WorkspaceView, steps: readonly Step[]): HookTargets {
-  const { bootstrap = [], join = [], leave = [], rm = [] } = hookedSteps(steps);
+  const { create = [], bootstrap = [], join = [], leave = [], rm = [] } = hookedSteps(steps);
   const { bootstrap: bare = [] } = joinHookTargets(ws, join);
-  return { bootstrap: [...new Set([...bootstrap, ...bare])], join, leave, rm };
+  // The folder still lists a machine that is recreated under its name as bootstrapped.
+  const created = new Set(create);
+  const recreated = join.filter((name) => created.has(name));
+  return { bootstrap: [...new Set([...bootstrap, ...bare, ...recreated])], join, leave, rm };
 }
 
 /** The labels of the nodes among `names`, and their availability from before an interrupted command drained them. */

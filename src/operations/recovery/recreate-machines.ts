@@ -237,10 +237,14 @@ export function startRecovery(
     if (wait) return;
     pipeline.addOrdered(ordered, { ws, open, managers, onUp: (machine) => void machines.set(machine.name, machine) });
   };
+  // A rebuild keeps the lost managers' names in the list of bootstrapped machines.
+  const stale = namesIn(recreation).filter((name) => access.swarm.cache.bootstrapped.includes(name));
   const admitWithHooks: Admit = (through, request, progress) => {
     const names = request.machines.map(({ name }) => name);
     const failureOf = (outcomes: readonly Outcome<unknown>[]): BeltError | null => outcomeError(outcomes, 'joined');
-    return withHooks(ws, joinHookTargets(ws, names), () => admit(through, request, progress), failureOf);
+    const bare = new Set([...(joinHookTargets(ws, names).bootstrap ?? []), ...stale]);
+    const targets = { bootstrap: names.filter((name) => bare.has(name)), join: names };
+    return withHooks(ws, targets, () => admit(through, request, progress), failureOf);
   };
   return {
     context: { access, machines, report, admit: admitWithHooks },

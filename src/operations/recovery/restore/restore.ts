@@ -38,7 +38,7 @@ import { endIfRefused } from './restore-record.ts';
 import { fileSource, fullSource, type StateFile } from './source.ts';
 import { admitWith } from '../../lifecycle/admit.ts';
 import { readIntentWithoutLabels } from '../restore-groups.ts';
-import { joinHookTargets, withHooks } from '../../../workspace/hooks.ts';
+import { withHooks } from '../../../workspace/hooks.ts';
 import { consentIn, describeSuccession } from '../../../planning/lifecycle/succession.ts';
 
 type Backup = RestoreInputs | StateFile;
@@ -253,10 +253,8 @@ function runSwarmStage(restore: Restore, phases: readonly Phase<SwarmStage>[]): 
       const own = work.actions(session);
       const actions: Actions = {
         ...own,
-        bootstrap: (step, reportFailure) => {
-          const { bootstrap = [] } = joinHookTargets(ws, step.on);
-          return withHooks(ws, { bootstrap }, async () => own.bootstrap?.(step, reportFailure));
-        },
+        bootstrap: (step, reportFailure) =>
+          withHooks(ws, { bootstrap: step.on }, async () => own.bootstrap?.(step, reportFailure)),
         restore: (step, reportFailure) =>
           withHooks(ws, { join: step.on }, async () => own.restore?.(step, reportFailure)),
         open: ({ on }) =>
