@@ -13,6 +13,7 @@ import { agentCacheIn } from '../swarm/client/agent-cache.ts';
 import { type AgentClient, type AgentEndpoint, createAgentClient } from '../swarm/client/agent-client.ts';
 import type { CommandLink } from '../swarm/client/command-link.ts';
 import { relayToEngine } from '../swarm/client/engine-call.ts';
+import { withCheckedNetworks } from '../swarm/client/network-answers.ts';
 import { isReadCall } from '../swarm/client/shared-reads.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
 import { routesOf } from './access/routes.ts';
@@ -48,11 +49,11 @@ function readerOf(
   return {
     cluster: (call, params, options) =>
       leader && isReadCall(call) ? client.cluster([leader], call, params, { ...options, signal }) : notSent(),
-    engine: async (request) => {
+    engine: withCheckedNetworks(async (request) => {
       const isPlain = request.method === 'GET' && request.login === undefined;
       const answer = leader && relay && isPlain ? await relayToEngine(relay, leader, request, signal) : null;
       return answer ? answer.value : notSent();
-    },
+    }),
     observe: async (steps) => (leader && relay ? relay.observe(leader, steps, signal) : null),
     imageStores: () => Promise.all(managers.map((manager) => relay?.request(manager, status, signal))),
   };

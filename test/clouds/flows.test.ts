@@ -117,7 +117,9 @@ async function followsConfiguration({ ctx, belt }: Fixture, probe: () => Passes 
   expect([await invited(Date.now() + 3_600_000), await invited(0)]).toEqual([[CLIENT], []]);
 
   const apply = async (...keys: string[]): Promise<string[]> => {
-    expect([await belt('cluster', 'update', ...keys, '--allow-lockout'), await belt('network', 'apply')]).toEqual([0, 0]);
+    expect([await belt('cluster', 'update', ...keys, '--allow-lockout'), await belt('network', 'apply')]).toEqual([
+      0, 0,
+    ]);
     const passes = await probe();
     const to = machines['node1']?.privateIpv4 ?? '';
     return [CLIENT, OUTSIDER, OPERATOR].flatMap((source) =>
