@@ -27,7 +27,7 @@ const DAILY = [
 const CHANGED_LAYER = { rounds: 25, connections: 1 };
 const CHANGED_SERVICES = { rounds: 18, connections: 1 };
 /** The rounds with a call to the agent. Some of them overlap with the SSH login. */
-const BACKUP_CALLS = { rounds: 28, connections: 2 };
+const BACKUP_CALLS = { rounds: 32, connections: 2 };
 /** A login and the tunnel's channel take six. The count is higher if a response of the server arrives in parts. */
 const LOGIN_ROUNDS_MAX = 10;
 
