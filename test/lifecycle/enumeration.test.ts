@@ -11,7 +11,7 @@ const SAME_AS = {
   deploy: ['stack deploy', 'service run'],
   apply: ['plan'],
   'backup create': ['backup schedule'],
-  'backup restore': ['recover'],
+  'backup restore': ['recover', 'swarm rebuild'],
 };
 
 /** A command can change data if it can be told to give up, move or replace some, or if it changes volumes or backups. */
