@@ -38,6 +38,11 @@ async function openCluster(name) {
   onTestFinished(cloud.close);
   const former = openFolder(cloud);
   expect(await former.belt('create 2gb mg0 --no-wait')).toMatchObject({ code: 0 });
+
+  // DigitalOcean lists a new droplet under its tags only after a delay.
+  const ws = former.workspace();
+  const driver = await ws.driver(name);
+  await expect.poll(() => driver.list(ws.cluster().tag, signal), { timeout: 20_000 }).toHaveLength(1);
   return { cloud, former };
 }
 
