@@ -1,7 +1,11 @@
-/** A delay on this computer's connections to a benchmark's machines. It needs root, but no netem, which some kernels lack. */
+/**
+ * A delay and a shared uplink on this computer's connections to a benchmark's machines. It needs root, but no netem,
+ * which some kernels lack.
+ */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 
 import { AGENT_PORT, ENGINE_PORT, SSH_PORT } from '../src/net/ports.ts';
@@ -22,6 +26,12 @@ export class SlowLink implements AsyncDisposable {
   roundTripMs: number;
   /** The connections so far. */
   connections = 0;
+  /** The rate that all connections share towards the machines. */
+  uplinkBitsPerSecond = Number.POSITIVE_INFINITY;
+  /** The bytes so far towards the machines. */
+  bytesSent = 0;
+  /** When the uplink has sent everything that is queued, as `performance.now()`. */
+  #uplinkFreeAt = 0;
   readonly #rules: string[] = [];
   readonly #servers: Server[] = [];
 
@@ -51,8 +61,8 @@ export class SlowLink implements AsyncDisposable {
         nextPort += 1;
         const localPort = OWN_PORTS.first + (nextPort % (OWN_PORTS.last - OWN_PORTS.first));
         const target = connect({ host, port, localPort });
-        this.#forward(client, target);
-        this.#forward(target, client);
+        this.#forward(client, target, (bytes) => this.#queueOnUplink(bytes));
+        this.#forward(target, client, () => 0);
         client.resume();
       });
     });
@@ -66,7 +76,22 @@ export class SlowLink implements AsyncDisposable {
     else setTimeout(act, ms);
   }
 
-  #forward(from: Socket, to: Socket): void {
+  /** Returns the time until the uplink has sent these bytes, ms. */
+  #queueOnUplink(bytes: number): number {
+    const now = performance.now();
+    this.bytesSent += bytes;
+    this.#uplinkFreeAt = Math.max(now, this.#uplinkFreeAt) + (bytes * 8_000) / this.uplinkBitsPerSecond;
+    return this.#uplinkFreeAt - now;
+  }
+
+  #forward(from: Socket, to: Socket, queuedMs: (bytes: number) => number): void {
+    // Timers with different delays may fire out of order, so each action waits for the one before it.
+    let last: Promise<unknown> = Promise.resolve();
+    const deliver = (bytes: number, act: () => void): void => {
+      const delayMs = this.roundTripMs / 2 + queuedMs(bytes);
+      last = Promise.all([last, delayMs < 1 ? null : sleep(delayMs)]).then(act);
+    };
+
     let inFlight = 0;
     from.setNoDelay(true);
     from.on('data', (chunk: Buffer) => {
@@ -76,9 +101,9 @@ export class SlowLink implements AsyncDisposable {
         inFlight -= chunk.length;
         from.resume();
       };
-      this.#after(this.roundTripMs / 2, () => to.write(chunk, sent));
+      deliver(chunk.length, () => to.write(chunk, sent));
     });
-    from.on('error', () => undefined).on('close', () => this.#after(this.roundTripMs / 2, () => to.destroySoon()));
+    from.on('error', () => undefined).on('close', () => deliver(0, () => to.destroySoon()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -63,6 +63,8 @@ interface Registered {
   readonly listsType?: (name: string) => boolean;
   /** The most user data that the cloud accepts, in bytes before any encoding. */
   readonly userDataMax?: number;
+  /** Lists the keys that a driver without cloud-init does not apply. Rejects with `config` if another one is invalid. */
+  readonly ignoredUserData?: (userData: string) => Promise<string[]>;
   /** The currency of the cloud's list prices. */
   readonly currency?: string;
   /** It has interruptible machines. */
@@ -130,6 +132,9 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     onManager: async (options) => (await import('./docker/on-manager.ts')).managerVariables(options),
     loadBalancers: async (options) => (await import('./docker/load-balancers.ts')).createLoadBalancers(options),
     disks: async (options) => (await import('./docker/disks.ts')).createDisks(options),
+    // The script for it is one environment variable, of which Linux accepts 128 KB.
+    userDataMax: 32_768,
+    ignoredUserData: async (userData) => (await import('./docker/user-data.ts')).ignoredKeys(userData),
     listsAtOnce: true,
   },
   digitalocean: {

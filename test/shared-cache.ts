@@ -19,3 +19,6 @@ export const LOOPBACK_ONLY = {
 
 /** Replaces {@link LOOPBACK_ONLY} where the machines are the run's own processes, containers or namespaces. */
 export const OWN_MACHINES = { NODE_OPTIONS: '' };
+
+/** A machine finds this registry closed at once, and gets its runtime from belt. belt then does not start npm either. */
+export const NO_REGISTRY = { npm_config_registry: 'http://127.0.0.1:9' };

@@ -1,6 +1,7 @@
 /** Times belt from bare machines to a running swarm, in turns with a peer on equal machines. See README.md. */
 import { parseArgs } from 'node:util';
 
+import { startMirror } from '../../test/e2e/npm-registry.ts';
 import { bootedMachines, runFloor, runPlaybook } from './peers.ts';
 import { type Host, type Layout, Project, type Timing } from './project.ts';
 import { openSlowCloud } from './slow-cloud.ts';
@@ -15,8 +16,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '3' },
     parts: {
       type: 'string',
-      default:
-        'bare,ranges,ranges-docker,join-trips,image,image-docker,prepared,cloud,worker,restore,bootstrap,data,data-image',
+      default: 'bare,image,image-docker,prepared,cloud,worker,restore,bootstrap,data,data-image',
     },
     mb: { type: 'string', default: '1000' },
     image: { type: 'string', default: 'debian-13' },
@@ -24,6 +24,8 @@ const { values } = parseArgs({
     delay: { type: 'string', default: '0' },
   },
 });
+
+process.env['npm_config_registry'] = (await startMirror()).url;
 
 type Pair = readonly [peer: Timing, belt: Timing];
 
@@ -62,42 +64,14 @@ async function onBooted(project: Project, act: (hosts: Host[]) => Promise<Timing
 
 function timePlaybook(layout: Layout, installs: boolean): Promise<Timing> {
   const side = installs ? 'installing playbook' : 'playbook';
-  return runOnce(side, layout, (project) => onBooted(project, (hosts) => runPlaybook(project, hosts, installs)));
+  const flags = installs ? [] : ['--skip-tags', 'install'];
+  return runOnce(side, layout, (project) => onBooted(project, (hosts) => runPlaybook(project, hosts, flags)));
 }
 
 async function againstPlaybook(layout: Layout, installs: boolean, own = layout): Promise<Pair> {
   return [
     await timePlaybook(layout, installs),
     await runOnce('belt', own, (project) => onBooted(project, () => project.time('apply', '--yes'))),
-  ];
-}
-
-async function formAndJoin(project: Project, { workers }: Layout): Promise<Timing> {
-  const form = await project.time('swarm', 'form', '3/1', 'mg[0:2]', '--yes');
-  const join = await project.time('swarm', 'join', 'mg0', `node[1:${workers}]`, '--yes');
-  return { seconds: form.seconds + join.seconds, phases: { form: form.seconds, join: join.seconds } };
-}
-
-async function rangesAgainstPlaybook(layout: Layout, { installs }: { readonly installs: boolean }): Promise<Pair> {
-  return [
-    await timePlaybook(layout, installs),
-    await runOnce('ranges', layout, (project) => onBooted(project, () => formAndJoin(project, layout))),
-  ];
-}
-
-/** Returns one round trip, and the time that it adds to a join of two workers. Their ratio counts the round trips. */
-async function joinFromAfar(project: Project): Promise<Pair> {
-  const roundTripMs = 200;
-  const hosts = await bootedMachines(project);
-  await project.belt('swarm', 'form', '3/1', 'mg[0:2]', '--yes');
-  await using link = await SlowLink.to(addressesOf(hosts), 0);
-
-  const near = await project.time('swarm', 'join', 'mg0', 'node[1:2]', '--yes');
-  link.roundTripMs = roundTripMs;
-  const far = await project.time('swarm', 'join', 'mg0', 'node[3:4]', '--yes');
-  return [
-    { seconds: roundTripMs / 1000 },
-    { seconds: far.seconds - near.seconds, phases: { near: near.seconds, far: far.seconds } },
   ];
 }
 
@@ -134,15 +108,6 @@ async function nextNewWorker(): Promise<Pair> {
 
 const PARTS: Readonly<Record<string, { readonly peer: string; readonly measure: () => Promise<Pair> }>> = {
   bare: { peer: 'playbook', measure: () => againstPlaybook(onDocker('debian-13', workers), true) },
-  ranges: {
-    peer: 'playbook',
-    measure: () => rangesAgainstPlaybook(onDocker('debian-13', workers), { installs: true }),
-  },
-  'ranges-docker': {
-    peer: 'playbook',
-    measure: () => rangesAgainstPlaybook(onDocker('debian-13-docker', workers), { installs: false }),
-  },
-  'join-trips': { peer: 'round trip', measure: () => inProject(onDocker('debian-13-docker', 4), joinFromAfar) },
   image: { peer: 'playbook', measure: () => againstPlaybook(onDocker(values.image, workers), true, fromImage) },
   'image-docker': {
     peer: 'playbook',

@@ -1,5 +1,5 @@
 /** What belt is compared with: an Ansible playbook, and the bare installation of Docker over ssh. */
-import { writeFileSync } from 'node:fs';
+import { mkdtempSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -27,14 +27,19 @@ async function onHost(project: Project, host: Host, command: string): Promise<vo
   }
 }
 
+/** Waits until every host accepts a login, and has run the command. */
+export async function awaitLogins(project: Project, hosts: readonly Host[], command = 'true'): Promise<void> {
+  await Promise.all(hosts.map((host) => onHost(project, host, command)));
+}
+
 /** Creates the machines, and waits until they have finished booting. */
 export async function bootedMachines(project: Project): Promise<Host[]> {
   const hosts = await project.createMachines();
-  await Promise.all(hosts.map((host) => onHost(project, host, 'systemctl is-system-running --wait; sync')));
+  await awaitLogins(project, hosts, 'systemctl is-system-running --wait; sync');
   return hosts;
 }
 
-export async function runPlaybook(project: Project, hosts: readonly Host[], installs: boolean): Promise<Timing> {
+export async function runPlaybook(project: Project, hosts: readonly Host[], flags: readonly string[]): Promise<Timing> {
   const group = (name: string, prefix: string): string[] => [
     `[${name}]`,
     ...hosts
@@ -48,16 +53,16 @@ export async function runPlaybook(project: Project, hosts: readonly Host[], inst
   const args = ['-i', 'hosts', '-u', 'root', '--private-key', project.key, '--forks', '50', PLAYBOOK];
   const env = {
     ANSIBLE_SSH_COMMON_ARGS: SSH.slice(0, 4).join(' '),
-    ANSIBLE_SSH_CONTROL_PATH_DIR: path.join(project.folder, 'cp'),
+    ANSIBLE_SSH_CONTROL_PATH_DIR: mkdtempSync(path.join(project.folder, 'cp')),
   };
   const start = performance.now();
-  await project.run('ansible-playbook', installs ? args : [...args, '--skip-tags', 'install'], env);
+  await project.run('ansible-playbook', [...args, ...flags], env);
   return { seconds: (performance.now() - start) / 1000 };
 }
 
 /** Orders all machines at once and installs Docker on all of them in parallel. */
 export async function runFloor(project: Project, orderedAt: () => number): Promise<Timing> {
   const hosts = await project.createMachines();
-  await Promise.all(hosts.map((host) => onHost(project, host, INSTALL)));
+  await awaitLogins(project, hosts, INSTALL);
   return { seconds: (Date.now() - orderedAt()) / 1000 };
 }

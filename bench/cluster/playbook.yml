@@ -12,6 +12,7 @@
   gather_facts: false
   tasks:
     - name: Initialize the swarm
+      tags: init
       ansible.builtin.raw: docker swarm init --advertise-addr {{ private_address }}
     - name: Read the join tokens
       ansible.builtin.raw: docker swarm join-token -q manager && docker swarm join-token -q worker

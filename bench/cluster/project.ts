@@ -64,7 +64,7 @@ export class Project implements AsyncDisposable {
     return this.run(process.execPath, [BELT, ...args]);
   }
 
-  async #createCluster(): Promise<void> {
+  async createCluster(): Promise<void> {
     if (existsSync(this.key)) return;
     await this.belt('cluster', 'new', CLUSTER);
     await this.belt('cluster', 'update', ...Object.entries(this.#layout.keys).map(([key, value]) => `${key}=${value}`));
@@ -72,18 +72,19 @@ export class Project implements AsyncDisposable {
 
   /** Builds the prepared image, and prints how long that took. */
   async prepareImage(): Promise<void> {
-    await this.#createCluster();
+    await this.createCluster();
     const { seconds } = await this.time('snapshot', 'prepare', '2gb', '--region', this.#layout.regions.join(), '--yes');
     console.log(`The prepared image took ${seconds.toFixed(2)} s`);
     await this.run('sync', []);
   }
 
-  /** Creates the machines of the cluster file without setting them up, and waits until the cloud lists them as up. */
+  /** Creates the machines of the cluster file bare, and waits until the cloud lists them as up. */
   async createMachines(): Promise<Host[]> {
     const { workers, regions, prepare } = this.#layout;
-    await this.#createCluster();
+    await this.createCluster();
     const image = prepare ? ['--image', JSON.parse(await this.belt('snapshot', 'ls', '--json'))[0].name] : [];
-    await this.belt('create', '2gb', 'mg[0:2]', `node[1:${workers}]`, '--region', regions.join(), '--yes', ...image);
+    const args = ['create', '2gb', 'mg[0:2]', `node[1:${workers}]`, '--region', regions.join(), '--yes', ...image];
+    await this.run(process.execPath, [BELT, ...args], { BELT_INSTALL_AT_BOOT: 'false' });
     return JSON.parse(await this.belt('ls', '--json')) as Host[];
   }
 

@@ -2,6 +2,7 @@
 import { DigitalOceanCloud } from '../../test/lab/digitalocean.ts';
 import { Lab } from '../../test/lab/lab.ts';
 import { OPERATOR, PublicAddresses } from '../../test/lab/model.ts';
+import { NO_REGISTRY } from '../../test/shared-cache.ts';
 import { SlowLink } from '../slow-link.ts';
 import type { Layout } from './project.ts';
 
@@ -42,7 +43,7 @@ export async function openSlowCloud(workers: number): Promise<SlowCloud> {
       workers,
       regions: ['fra1'],
       keys: { driver: 'digitalocean', network: 'private', allow_from: OPERATOR },
-      env: { DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: api.href.replace(/\/$/, '') },
+      env: { ...NO_REGISTRY, DIGITALOCEAN_ACCESS_TOKEN: 'right', DIGITALOCEAN_API_URL: api.href.replace(/\/$/, '') },
     },
     settled: () => lab.settled(),
     orderedAt: () => Math.min(...[...account.droplets.values()].map(({ createdMs }) => createdMs)),

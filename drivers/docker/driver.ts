@@ -21,6 +21,7 @@ import { allocateTo } from './addresses.ts';
 import { asDriverError, hasStatus, sentence } from './engine-errors.ts';
 import { ensureImage, imageNamed, imageProblems } from './image.ts';
 import {
+  type Boot,
   clusterFilter,
   containerName,
   containerSpec,
@@ -81,7 +82,7 @@ export async function hostFacts(docker: Docker): Promise<HostFacts> {
 
 class DockerDriver implements Driver {
   readonly name = 'docker';
-  readonly abilities = { userData: false, resize: true, pause: true, destroys: true, givesAddress: 'region' } as const;
+  readonly abilities = { userData: true, resize: true, pause: true, destroys: true, givesAddress: 'region' } as const;
   readonly #options: DockerOptions;
   readonly #env: Readonly<Record<string, string | undefined>>;
   #client: Docker | undefined;
@@ -121,7 +122,7 @@ class DockerDriver implements Driver {
       const host = { ...(await hostFacts(this.#docker)), ...(await this.#sharedSocket(order)) };
       const snapshot = isSnapshotImage(order.image) ? order.image : undefined;
       const imageTag = snapshot ?? (await ensureImage(this.#docker, this.#options, signal, imageNamed(order.image)));
-      const command = snapshot === undefined ? undefined : snapshotBoot(order.id);
+      const boot = await bootOf(order);
       const again = order.machines.find(({ privateIpv4 }) => privateIpv4 !== undefined)?.privateIpv4;
       const network = await ensureNetwork(this.#docker, order, this.#options.subnet, again);
       const present = await this.#docker.listContainers({ all: true, filters: clusterFilter(order) });
@@ -147,7 +148,7 @@ class DockerDriver implements Driver {
           address: addressOf.get(machine.name) ?? '',
           type,
           imageTag,
-          command,
+          boot,
           network: network.name,
         },
       }));
@@ -283,6 +284,16 @@ class DockerDriver implements Driver {
     for await (const outcome of eachOf(ids, one, signal)) outcomes.set(outcome.name, outcome);
     return ids.flatMap((id) => outcomes.get(id) ?? []);
   }
+}
+
+/** What a container does before systemd starts. A copy of another machine first drops that one's identity. */
+async function bootOf({ id, image, userData }: CreateOrder): Promise<Boot> {
+  const reset = isSnapshotImage(image) ? snapshotBoot(id) : '';
+  if (userData === null) return { script: reset, authorizedKeys: [] };
+
+  const { translateUserData } = await import('./user-data.ts');
+  const { script, authorizedKeys } = translateUserData(userData, id);
+  return { script: reset + script, authorizedKeys };
 }
 
 /** Results as they come. When `signal` fires nothing more is begun; when the rest is done its reason is thrown. */

@@ -87,13 +87,22 @@ export function limits(
   };
 }
 
+export interface Boot {
+  /** Runs before the image's boot script, at every start of the container. */
+  readonly script: string;
+  /** The public keys that may log in, besides those of the order. */
+  readonly authorizedKeys: readonly string[];
+}
+
+/** The script is passed in the environment, because every list of containers would include it as an argument. */
+const BOOT = 'sh -c "$BOOT_SCRIPT" && unset BOOT_SCRIPT && exec /usr/local/sbin/boot';
+
 export interface Placement {
   readonly machine: OrderedMachine;
   readonly address: string;
   readonly type: MachineType;
   readonly imageTag: string;
-  /** Replaces the image's boot script. */
-  readonly command?: string[] | undefined;
+  readonly boot?: Boot | undefined;
   readonly network: string;
 }
 
@@ -128,15 +137,21 @@ const controlGroups = ({ cgroupVersion }: HostFacts): { readonly CgroupnsMode: s
  * is enough for systemd and an engine inside.
  */
 export function containerSpec(order: CreateOrder, placement: Placement, host: HostFacts): ContainerCreateOptions {
-  const { machine, address, type } = placement;
+  const { machine, address, type, boot } = placement;
   const slots = diskSlots(order.id, machine.name);
+  const keys = new Set([...order.sshPublicKeys, ...(boot?.authorizedKeys ?? [])].map((key) => key.trim()));
   return {
     name: containerName(order, uniqueName(order, machine.name)),
     Image: placement.imageTag,
     // Docker sets the host name at every start, so it must not be the machine's alias.
     Hostname: hasAlias(order) ? UPPER_CASE.nameOf(machine.name) : machine.name,
-    Cmd: placement.command ?? ['/usr/local/sbin/boot'],
-    Env: ['container=docker', `AUTHORIZED_KEYS=${order.sshPublicKeys.join('\n')}`, ownerVariable(slots)],
+    Cmd: ['/bin/sh', '-c', BOOT],
+    Env: [
+      'container=docker',
+      `AUTHORIZED_KEYS=${[...keys].join('\n')}`,
+      `BOOT_SCRIPT=${boot?.script ?? ''}`,
+      ownerVariable(slots),
+    ],
     // systemd shuts down in order on this signal; it ignores SIGTERM.
     StopSignal: 'SIGRTMIN+3',
     Labels: labelsOf(order, placement),

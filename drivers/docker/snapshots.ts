@@ -19,12 +19,8 @@ const CONCURRENCY = 4;
 export const isSnapshotImage = (image: string | null | undefined): image is string =>
   /^belt-snapshot:[0-9a-f]{24}$/.test(image ?? '');
 
-/** The command of a container that is created from a snapshot. */
-export const snapshotBoot = (instance: string): string[] => [
-  '/bin/sh',
-  '-c',
-  renderShell('machine-image/from-snapshot.sh', { instance }),
-];
+/** The boot script of a container that is created from a snapshot. */
+export const snapshotBoot = (instance: string): string => renderShell('machine-image/from-snapshot.sh', { instance });
 
 /** A tag cannot hold every snapshot name, so it is a hash. */
 const tagOf = ({ clusterId }: ClusterTag, name: string): string => hash('sha256', `${clusterId} ${name}`).slice(0, 24);
@@ -65,7 +61,7 @@ async function takeSnapshot(
   const query = { container: machine.id, repo: REPOSITORY, tag: tagOf(cluster, name) };
   await container.commit({
     _query: query,
-    _body: { Labels, Env: ['AUTHORIZED_KEYS='] },
+    _body: { Labels, Env: ['AUTHORIZED_KEYS=', 'BOOT_SCRIPT='] },
   });
 
   const value = await find();

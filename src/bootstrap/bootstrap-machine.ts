@@ -3,7 +3,8 @@ import { X509Certificate } from 'node:crypto';
 
 import { keyDigest } from '../certs/identity.ts';
 import { together } from '../concurrency/together.ts';
-import { BeltError, cmd } from '../errors.ts';
+import { BeltError, cmd, isBeltError } from '../errors.ts';
+import { quotation } from '../hint.ts';
 import { eraseState, type Grants } from '../planning/steps/grants.ts';
 import type { Conversation, Remote } from './conversation.ts';
 import { parseFacts, unreadable, type Facts } from './facts.ts';
@@ -74,6 +75,8 @@ export interface Bootstrapped {
   readonly notes: readonly string[];
   /** The keys of `engine_config` that were not applied, because that requires a restart of the running engine. */
   readonly skippedConfig?: readonly string[];
+  /** Why the machine's preparation at boot has failed, in the machine's own words. */
+  readonly preparationError?: string | undefined;
   /** SHA-256 (hex) of the agent's public key, to be pinned; null in a dry run of a machine without one. */
   readonly agentKey: string | null;
   /** When the agent's certificate runs out, ISO 8601; null as above. */
@@ -89,6 +92,8 @@ export interface Bootstrapped {
 const SILENCE_MS = { facts: 30_000, act: 900_000 } as const;
 /** All facts together, ms: seconds are usual, and sources of packages that do not answer take their time. */
 const FACTS_MS = 300_000;
+/** The machine waits five minutes for cloud-init, and ends its preparation after twenty, ms. */
+const PREPARATION_MS = 1_500_000;
 
 /** What is needed, of the steps that may act. */
 function planSteps(facts: Facts, wanted: DesiredState, only: MachineJob['only']) {
@@ -109,8 +114,10 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
   let keepOpen = null as (() => Promise<void>) | null;
   // The conversation of the exchanges. It is a second one if they overlap with the installation of packages.
   let side = conversation;
+  let preparationError: string | undefined;
   try {
     const facts = await gatherFacts(conversation, job);
+    preparationError = facts.preparationError ?? undefined;
     settle = once(() => seeds.settle(machine.datacenter));
     // A part of the steps is for who has had them all: an agent that is not there would be waited for.
     if (job.only !== null && !job.only.includes('agent') && facts.agentOf === null)
@@ -126,14 +133,24 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
     const found = facts.host === null ? null : describeHost(facts.host);
     const remarks = [
       ...hostWarnings(facts, wanted),
-      ...runtimeWarnings(facts, wanted),
+      ...runtimeWarnings(wanted),
+      ...facts.preparationNotes,
       ...(twin === null ? [] : [duplicateMachineIdWarning(wanted, twin)]),
     ];
     const skippedConfig = skippedConfigKeys(facts, wanted);
     // The caller pins the key that is returned. With a foreign one, the host would count as this cluster's from then on.
     const own = foreign === undefined ? facts.certificate : null;
     if (job.dryRun || steps.length === 0)
-      return { planned, found, foreign, skippedConfig, notes: remarks, signed: null, ...describe(own) };
+      return {
+        planned,
+        found,
+        foreign,
+        skippedConfig,
+        preparationError,
+        notes: remarks,
+        signed: null,
+        ...describe(own),
+      };
     if (foreign?.isCopy === false) job.grants.require([eraseState(machine)]);
     if (steps.some(({ id }) => id === 'start')) await keepPreviousAgent(conversation, facts, signal);
     const exchanges = steps.map((step) => ({ step, exchange: step.exchange?.(facts, wanted, job) ?? null }));
@@ -145,7 +162,9 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
       for (const { step, exchange } of exchanges) {
         if (exchange === null) continue;
         if (early.length === 0) job.onStep?.(step.id);
-        keepOpen = await exchange(side);
+        const exchanged = await exchange(side);
+        keepOpen = exchanged.keepOpen ?? null;
+        remarks.push(...(exchanged.notes ?? []));
       }
     };
     const [installing, exchanging] = [early.length === 0 ? null : run(early), exchangeAll().finally(settle)];
@@ -156,10 +175,13 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
       planned,
       found,
       skippedConfig,
+      preparationError,
       notes: [...remarks, ...(first?.notes ?? []), ...notes],
       signed,
       ...describe(signed ?? facts.certificate),
     };
+  } catch (error) {
+    throw withPreparationError(error, preparationError);
   } finally {
     if (settle === null) seeds.settle(machine.datacenter);
     else settle();
@@ -168,6 +190,16 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
     if (keepOpen === null || job.freesPorts === true) side.close();
     else void keepOpen().then(() => side.close());
   }
+}
+
+/** The first failure on a machine often explains the later ones. */
+function withPreparationError(error: unknown, reported: string | undefined): unknown {
+  if (reported === undefined || !(isBeltError(error, 'remote_command') || isBeltError(error, 'unfit_host')))
+    return error;
+
+  const { code, message, machine, hint } = error;
+  const earlier = `The preparation at boot had failed too: ${quotation(reported)}`;
+  return new BeltError(code, `${message}\n${earlier}`, { machine, hint, cause: error });
 }
 
 /** The leading steps that can run during the runtime's transfer. Empty unless they include the engine's. */
@@ -202,17 +234,25 @@ async function withOrigin(
 /** Facts of one machine: some eighty are usual. */
 const FACTS_MAX = 400;
 
-async function gatherFacts(conversation: Conversation, { machine, signal, now }: MachineJob): Promise<Facts> {
+async function gatherFacts(conversation: Conversation, job: MachineJob): Promise<Facts> {
+  const { machine, signal, now } = job;
+  const awaiting = renderShell('bootstrap/await-preparation.sh', { is_dry_run: job.dryRun ? 'yes' : '' });
   // The words of the steps come behind the facts: a message of their own costs each machine a program.
   const scripts = ['instance', 'survey', 'probe', 'act'];
   conversation.allow(FACTS_MS);
-  await conversation.send(scripts.map((name) => renderShell(`bootstrap/${name}.sh`)).join(''));
+  await conversation.send(awaiting + scripts.map((name) => renderShell(`bootstrap/${name}.sh`)).join(''));
   const lines: string[] = [];
+  let awaited: string | undefined;
   for (;;) {
     const said = await conversation.next(SILENCE_MS.facts, signal);
     if (said.word === 'end') {
       conversation.allow();
       return parseFacts(machine.name, lines);
+    }
+    if (said.word === 'waiting' && said.rest !== awaited) {
+      if (awaited === undefined) conversation.allow(PREPARATION_MS + FACTS_MS);
+      awaited = said.rest;
+      job.onStep?.(awaited === 'cloud-init' ? awaited : 'preparation');
     }
     if (said.word !== 'fact') continue;
     // What is left out would be taken for missing on the machine: a certificate, an agent that runs.

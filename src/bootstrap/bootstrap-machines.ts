@@ -18,6 +18,7 @@ import type { Facts } from './facts.ts';
 import { rootCommand } from './login.ts';
 import { type OtherHost, sameHostError } from './origin.ts';
 import { type ArchiveTarget, keptAgent, runtimeArchive, type RuntimeArchive, runtimeDigest } from './runtime.ts';
+import { npmRegistry, pinnedRuntime } from './runtime-download.ts';
 import { findRuntime, hostRuntime } from './runtime-program.ts';
 import { Seeds } from './seeds.ts';
 import type { Signer } from './signer.ts';
@@ -34,6 +35,8 @@ import {
 const ACTIVITIES: ReadonlyMap<string, string> = new Map(
   Object.entries({
     connect: 'connecting',
+    'cloud-init': 'waiting for cloud-init',
+    preparation: 'waiting for the preparation at boot',
     identity: 'removing the old identity',
     hostname: 'setting the hostname',
     kernel: 'configuring the kernel',
@@ -89,6 +92,8 @@ export interface BootstrapOrder {
   /** What another machine of the cluster says of the host it stands on. Default: it is gone. */
   readonly hostOf?: ((machine: string) => Promise<OtherHost>) | undefined;
   readonly now?: (() => number) | undefined;
+  /** Where machines download the runtime. Default: the npm registry, unless `archiveOf` is set. */
+  readonly downloadOf?: MachineJob['downloadOf'] | undefined;
   /** The packed runtime for an architecture; default: the pinned one. */
   readonly archiveOf?: ((target: ArchiveTarget) => Promise<RuntimeArchive>) | undefined;
   /** Told of each step that begins, `node1: agent`. */
@@ -183,7 +188,8 @@ async function one(
     signal,
     onStep,
     now: order.now ?? Date.now,
-    archiveOf: order.archiveOf ?? runtimeArchive,
+    downloadOf: order.downloadOf ?? (order.archiveOf === undefined ? registryDownload : async () => null),
+    archiveOf: order.archiveOf ?? ((target) => runtimeArchive(target, () => reportFetch(machine.name, order.report))),
     meet: (host) => meetHost(hosts, machine.name, host),
     hostOf: order.hostOf ?? (async () => 'gone'),
     anew: order.anew ?? false,
@@ -197,6 +203,15 @@ async function one(
       return openStream(machine, order, command);
     },
   });
+}
+
+async function registryDownload(arch: string): ReturnType<MachineJob['downloadOf']> {
+  const registry = await npmRegistry();
+  return registry === null ? null : { runtime: pinnedRuntime(arch), registry };
+}
+
+function reportFetch(name: string, report: Report | undefined): void {
+  report?.({ note: `${name}: downloading Node.js for the agents from npm (first time only)` });
 }
 
 /** The name under which a host with this machine's id was met before, null for none. Throws for the same host. */
@@ -246,18 +261,20 @@ async function runtimeFor(
   { archiveOf, only, report }: Pick<BootstrapOrder, 'archiveOf' | 'only' | 'report'>,
   isLocal: boolean,
 ): Promise<DesiredState['runtime']> {
-  const onFetch = (): void =>
-    report?.({ note: `${name}: downloading Node.js for the agents from npm (first time only)` });
+  const onFetch = (): void => reportFetch(name, report);
   if (isLocal) return { link: await hostRuntime(onFetch) };
   if (archiveOf !== undefined) return { sha256: (await archiveOf(facts)).sha256 };
 
   const working = facts.runtime !== null && 'sha256' in facts.runtime ? facts.runtime.sha256 : null;
   if (working !== null && only?.includes('runtime') === false) return { sha256: working };
 
+  const { sha256: pinned } = pinnedRuntime(facts.arch);
+  if (working === null || working === pinned) return { sha256: pinned };
+
+  // A substitute never replaces a runtime that starts. The single binary is as good as the pinned one.
   const { failedDownload } = await findRuntime(facts.arch, onFetch);
-  if (failedDownload === undefined) return { sha256: await runtimeDigest(facts.arch) };
-  // A substitute never replaces a runtime that starts.
-  return { sha256: working ?? (await runtimeDigest(facts.arch)), failedDownload };
+  if (failedDownload !== undefined) return { sha256: working, failedDownload };
+  return { sha256: working === (await runtimeDigest(facts.arch)) ? working : pinned };
 }
 
 /** What each machine shall be. What is the same for all is made once. */

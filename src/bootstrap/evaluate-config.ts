@@ -92,8 +92,11 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
   const inspectCommand = cmd`${asRoot} cat /etc/docker/daemon.json`;
   if (engine.config === 'damaged') return refuse('/etc/docker/daemon.json is not valid JSON', inspectCommand);
   const current = engine.config ?? {};
+  // engine_config may have changed between the machine's first boot and its first bootstrap.
+  const kept = engine.isUnused ? {} : current;
   const desired: Readonly<Record<string, unknown>> = {
-    ...logDefaults(host, current, spec.config ?? {}),
+    ...kept,
+    ...logDefaults(host, kept, spec.config ?? {}),
     ...spec.config,
   };
   if (current['live-restore'] === true && desired['live-restore'] !== false)
@@ -106,7 +109,7 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
       '/etc/docker/daemon.json sets firewall-backend to nftables, which is incompatible with swarm mode',
       cmd`${asRoot} sh -c ${'sed -i s/\\"nftables\\"/\\"iptables\\"/ /etc/docker/daemon.json && systemctl try-restart docker'}`,
     );
-  const keys = Object.keys(desired).filter((key) => !isDeepStrictEqual(current[key], desired[key]));
+  const keys = Object.keys({ ...desired, ...current }).filter((key) => !isDeepStrictEqual(current[key], desired[key]));
   if (keys.length === 0) return { do: 'keep' };
   const flags = engine.running.flatMap((daemon) => (daemon.uid === 0 ? (daemon.flags ?? []) : []));
   const conflicting = keys.filter((key) =>
@@ -119,17 +122,17 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
     );
   const isInstalled = engine.program !== null;
   const root = dataRoot(engine);
-  const movesRoot = keys.includes('data-root') && isInstalled && desired['data-root'] !== root;
+  const movesRoot = keys.includes('data-root') && isInstalled && (desired['data-root'] ?? DATA_ROOT) !== root;
   const isEmpty = engine.isEmpty && root === DATA_ROOT && !flags.some((flag) => ROOT_FLAGS.includes(flag));
-  if (movesRoot && !isEmpty)
+  if (movesRoot && !isEmpty && !engine.isUnused)
     return refuse(
       `Docker stores its images, volumes and Swarm state in ${root}, and would start empty with data-root ${String(desired['data-root'])}`,
       cmd`${asRoot} du -sh ${root}`,
     );
   const method = applyMethod(engine, keys, current);
   // An empty engine has no container to interrupt, and could no longer move once it has joined.
-  if (method === 'restart' && !mayRestart && !movesRoot) return { do: 'wait', keys };
-  return { do: 'write', text: `${JSON.stringify({ ...current, ...desired }, null, 2)}\n`, keys, method };
+  if (method === 'restart' && !mayRestart && !movesRoot && !engine.isUnused) return { do: 'wait', keys };
+  return { do: 'write', text: `${JSON.stringify(desired, null, 2)}\n`, keys, method };
 }
 
 /** Returns the action that makes the engine apply the changed keys. */

@@ -33,10 +33,15 @@ export interface Facts {
   /** Whether the agent runs, and which of its files are newer than its start. */
   readonly running: boolean;
   readonly outdated: readonly string[];
+  /** What the preparation at boot has reported. Only a machine without an agent has these. */
+  readonly preparationError: string | null;
+  readonly preparationNotes: readonly string[];
 }
 
 /** Largest fact that is looked at, characters: a certificate with some room. */
 const FACT_MAX = 65_536;
+/** The longest text of a machine that is shown, in characters. */
+const REPORT_MAX = 600;
 
 function valuesByName(machine: string, lines: readonly string[]): Map<string, string[]> {
   const values = new Map<string, string[]>();
@@ -80,6 +85,8 @@ export function parseFacts(machine: string, lines: readonly string[]): Facts {
     agentOf: /^[A-Za-z0-9][A-Za-z0-9-]{0,62}$/.exec(one('agent-of') ?? '')?.[0] ?? null,
     running: one('running') !== null,
     outdated: values.get('outdated') ?? [],
+    preparationError: one('preparation-error')?.slice(0, REPORT_MAX) ?? null,
+    preparationNotes: (values.get('preparation-note') ?? []).map((note) => note.slice(0, REPORT_MAX)),
   };
 }
 

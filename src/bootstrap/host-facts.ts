@@ -36,6 +36,8 @@ export interface EngineFacts {
   readonly storageDriver: string | null;
   /** Whether /var/lib/docker is known to hold no data. */
   readonly isEmpty: boolean;
+  /** Whether the preparation at boot has configured the engine, and nobody has used or changed it since. */
+  readonly isUnused?: true;
 }
 
 export interface HostFacts {
@@ -67,7 +69,7 @@ export interface HostFacts {
   readonly memoryMb: number | null;
   /** The host's IPv4 addresses. Empty if the kernel does not list them. */
   readonly addresses?: readonly string[];
-  /** The file system for a new engine's layers, as named by `stat -f`. Null if an engine is already installed. */
+  /** The file system for a new engine's layers, as named by `stat -f`. Null if an engine is already in use. */
   readonly fileSystem: string | null;
   readonly freeKb: ReadonlyMap<string, { readonly kb: number; readonly mount: string }>;
   readonly freeFiles: ReadonlyMap<string, number>;
@@ -118,6 +120,7 @@ const engineIn = ({ all, one, words }: SurveyReader): HostFacts['engine'] => ({
   socket: one('socket'),
   storageDriver: one('storage-driver'),
   isEmpty: one('engine-empty') === 'yes',
+  ...(one('engine-unused') === 'yes' && { isUnused: true }),
 });
 
 type Disks = Pick<HostFacts, 'fileSystem' | 'freeKb' | 'freeFiles' | 'readOnly' | 'noExec'>;

@@ -14,7 +14,7 @@ export function logDefaults({ engine, family, release }: HostFacts, has: Config,
     return isDeepStrictEqual(has['log-opts'], LOG_ROTATION) ? { 'log-opts': {} } : {};
   // Fedora's package selected journald with a flag until release 41.
   const mayUseJournal = family[0] === 'fedora' && (release ?? 0) < 41;
-  const isNew = engine.program === null && engine.running.length === 0;
+  const isNew = engine.isUnused || (engine.program === null && engine.running.length === 0);
   return isNew && !mayUseJournal && driver === 'json-file' && has['log-opts'] === undefined
     ? { 'log-opts': LOG_ROTATION }
     : {};

@@ -35,7 +35,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
 };
 
 /** A package entry from the lock file. The build embeds these entries in the published code. */
-interface RuntimePackage {
+export interface RuntimePackage {
   readonly name: string;
   readonly version: string;
   /** `sha512-` and the checksum of the package in base64. */
@@ -104,13 +104,17 @@ export async function runtimeProgram(arch: string): Promise<string> {
   return program;
 }
 
-async function findProgram(arch: string, onFetch: () => void): Promise<FoundRuntime> {
+/** Returns the pinned package for an architecture (`uname -m`). Throws `config` if there is none. */
+export function runtimePackage(arch: string): RuntimePackage {
   const runtime = runtimes().find(({ name }) => name === PACKAGES[arch]);
-  if (runtime === undefined)
-    throw new BeltError('config', `Unsupported machine architecture ${arch}`, {
-      hint: 'Use x86_64 or aarch64 machines.',
-    });
+  if (runtime !== undefined) return runtime;
+  throw new BeltError('config', `Unsupported machine architecture ${arch}`, {
+    hint: 'Use x86_64 or aarch64 machines.',
+  });
+}
 
+async function findProgram(arch: string, onFetch: () => void): Promise<FoundRuntime> {
+  const runtime = runtimePackage(arch);
   const installed = installedRuntimes(runtime.name);
   const pinned = installed.find(({ version }) => version === runtime.version)?.program ?? findCached(runtime);
   if (pinned !== null) return { program: pinned };

@@ -1,6 +1,6 @@
 /**
- * The Node.js that a machine without one is given (runtime-program.ts), packed once per operator and named by its
- * checksum; on `local` it is a link and nothing is packed.
+ * The Node.js for machines that cannot download it (runtime-program.ts), packed once per operator and named by its
+ * checksum. On `local` it is a link, and nothing is packed.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { replaceFile, temporaryName } from '../files/atomic-file.ts';
 import { cacheFolder } from '../files/user-folders.ts';
 import { requireOwnFolder } from '../files/own-folder.ts';
 import type { Facts } from './facts.ts';
-import { findRuntime, prepareCache } from './runtime-program.ts';
+import { type FailedDownload, findRuntime, prepareCache } from './runtime-program.ts';
 
 /** zstd is smaller than gzip and about four times as fast in both directions, but not every machine can unpack it. */
 export type ArchiveFormat = 'gz' | 'zst';
@@ -30,6 +30,8 @@ export interface RuntimeArchive {
   readonly archiveSha256: string;
   /** SHA-256 of the program in it: what a machine's runtime is compared by. */
   readonly sha256: string;
+  /** Set if the program is a substitute for the pinned runtime. */
+  readonly failedDownload?: FailedDownload | undefined;
 }
 
 const Packed = v.object({
@@ -62,11 +64,16 @@ const packing = new Map<string, Promise<RuntimeArchive>>();
  * The packed runtime for an architecture; packed at the first call on this computer (some seconds) and kept in the
  * user's cache.
  */
-export function runtimeArchive({ arch, hasZstd }: ArchiveTarget): Promise<RuntimeArchive> {
+export function runtimeArchive({ arch, hasZstd }: ArchiveTarget, onFetch?: () => void): Promise<RuntimeArchive> {
   // Node.js has had zstd since 22.15.
   const format = hasZstd && typeof zlib.createZstdCompress === 'function' ? 'zst' : 'gz';
   const name = `node-${arch}.${format}`;
-  const known = packing.get(name) ?? findRuntime(arch).then(({ program }) => pack(program, name, format));
+  const known =
+    packing.get(name) ??
+    findRuntime(arch, onFetch).then(async ({ program, failedDownload }) => ({
+      ...(await pack(program, name, format)),
+      failedDownload,
+    }));
   packing.set(name, known);
   return known;
 }

@@ -7,6 +7,7 @@ import type { Conversation } from './conversation.ts';
 import type { DesiredState } from './desired-state.ts';
 import type { Facts } from './facts.ts';
 import type { ArchiveTarget, RuntimeArchive } from './runtime.ts';
+import type { RuntimeDownload } from './runtime-download.ts';
 import type { Seeds } from './seeds.ts';
 import type { Signer } from './signer.ts';
 
@@ -26,8 +27,16 @@ export interface StepTools {
   readonly signer: Signer;
   /** Machines that serve the runtime to their neighbours. */
   readonly seeds: Seeds;
+  /** Null if machines cannot download the runtime themselves. */
+  readonly downloadOf: (arch: string) => Promise<Omit<RuntimeDownload, 'proxy'> | null>;
   readonly archiveOf: (target: ArchiveTarget) => Promise<RuntimeArchive>;
   readonly signal: AbortSignal;
+}
+
+export interface Exchanged {
+  /** Set if the channel serves other machines. Resolves when none of them needs it any more. */
+  readonly keepOpen?: (() => Promise<void>) | undefined;
+  readonly notes?: readonly string[];
 }
 
 export interface BootstrapStep {
@@ -41,13 +50,13 @@ export interface BootstrapStep {
   check(facts: Facts, wanted: DesiredState): string | null;
   /**
    * For what no script can read at once: a conversation of its own, before the scripts of all steps. Null where `act`
-   * does it. Resolves to what tells how long the channel is kept open for others, null where it is for none.
+   * does it.
    */
   exchange?(
     facts: Facts,
     wanted: DesiredState,
     site: StepTools,
-  ): ((conversation: Conversation) => Promise<(() => Promise<void>) | null>) | null;
+  ): ((conversation: Conversation) => Promise<Exchanged>) | null;
   /** Whether the step's script runs Node.js. Earlier steps may run while Node.js is transferred. */
   usesRuntime?(facts: Facts, wanted: DesiredState): boolean;
   /** How it is done. Only asked for after `check` found something. `planned`: the ids of all steps that act. */

@@ -30,6 +30,7 @@ export const CLASSES: ClassTable = {
     ...all('fact', ['network', 'members_from', 'member_addresses', 'peered_networks', 'machine_proxy', 'nfs']),
     ...all('fact', ['advertise_address', 'listen_address', 'data_path_address', 'default_address_pool']),
     ...all('preference', ['ssh_proxy', 'concurrency', 'ask_above_machines', 'ask_above_price', 'hook_timeout']),
+    install_at_boot: 'fact',
     disk_failover: 'fact',
     restic_mirror: 'fact',
     restic_file: 'preference',

@@ -64,6 +64,8 @@ export const TOP_LEVEL = {
   engine_version: v.pipe(v.string(), v.regex(/^[A-Za-z0-9.+:~-]{1,64}$/, 'must be a version such as 20.10.24+dfsg1-1')),
   /** Keys of daemon.json for the machines' engines. */
   engine_config: EngineConfig,
+  /** Whether new machines install Docker and Node.js at their first boot. Default: true. */
+  install_at_boot: v.boolean(),
   /** Whether the generic driver renames hosts after their machines. By default, hosts keep their names. */
   rename_hosts: v.boolean(),
   /** A script that installs Docker Engine instead of the machine's package manager. */

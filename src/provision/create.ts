@@ -1,6 +1,6 @@
 /** Machines in bulk: look first, write the intent down, let the driver make them, save each as it comes. */
 import { failed } from '../machines/outcome.ts';
-import { createInjectedKey } from './injected-key.ts';
+import { createInjectedKey, type InjectedKey } from './injected-key.ts';
 import { asBeltError, BeltError, isBeltError, type Outcome, cmd } from '../errors.ts';
 import { realPace } from '../concurrency/clock.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -29,8 +29,8 @@ export interface CreateDeps {
   /** The drivers of other machines and died orders of the cluster. */
   readonly otherDrivers: readonly Lister[];
   readonly sshPublicKeys: readonly string[];
-  /** Puts what the user wants of new machines into belt's user data; as it is where left out. */
-  readonly withOwn?: ((userData: string) => string) | undefined;
+  /** Generates an order's temporary host key and user data. Default: only that key and `sshPublicKeys`. */
+  readonly contactOf?: (() => InjectedKey) | undefined;
   /** Told of other clouds and regions that do not answer: what is remembered of them is taken to be there. */
   readonly onDown?: (down: Outage) => void;
   /** Is called before the listed machines are recorded, which may replace this folder's. It may throw. */
@@ -127,11 +127,7 @@ export async function executeCreate(
   deps: CreateDeps,
   onProgress: (done: number, failed: number) => void = () => undefined,
 ): Promise<Outcome<Machine>[]> {
-  const { store, withOwn = (userData: string) => userData } = deps;
-  const contactOf = (): ReturnType<typeof createInjectedKey> => {
-    const { hostKey, userData } = createInjectedKey(deps.sshPublicKeys);
-    return { hostKey, userData: withOwn(userData) };
-  };
+  const { store, contactOf = () => createInjectedKey(deps.sshPublicKeys) } = deps;
   await store.change((state) => {
     for (const { resumed, ...order } of plan.orders) {
       // What had the names before is gone: its host keys are none of the new machines'.

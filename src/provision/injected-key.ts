@@ -10,8 +10,11 @@ export interface InjectedKey {
   readonly userData: string;
 }
 
-/** Generates a temporary host key, and user data that installs that key and authorizes the public keys in `logins`. */
-export function createInjectedKey(logins: readonly string[]): InjectedKey {
+/**
+ * Generates a temporary host key, and user data that installs that key and authorizes the public keys in `logins`.
+ * `preparation` is a shell command that runs once, early in the first boot.
+ */
+export function createInjectedKey(logins: readonly string[], preparation?: string): InjectedKey {
   const { privateKey, publicKey } = generateSshKeyPair('throw-away');
   // A JSON string is valid YAML, with line breaks escaped as \n.
   const variables = {
@@ -19,5 +22,10 @@ export function createInjectedKey(logins: readonly string[]): InjectedKey {
     public_key: JSON.stringify(publicKey),
     authorized_keys: JSON.stringify(logins.map((key) => key.trim())),
   };
-  return { hostKey: publicKey, userData: renderFile('cloud-init.yaml', variables) };
+  const userData = renderFile('cloud-init.yaml', variables);
+  if (preparation === undefined) return { hostKey: publicKey, userData };
+
+  // The template ends with the list of boot commands.
+  const command = ['cloud-init-per', 'instance', 'belt-preparation', 'sh', '-c', preparation];
+  return { hostKey: publicKey, userData: `${userData}  - ${JSON.stringify(command)}\n` };
 }

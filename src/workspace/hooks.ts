@@ -60,10 +60,12 @@ export function hookClaims(home: Home): FileClaim[] {
 }
 
 /** Whether the project has any hook for machines. */
-export function hasHooks({ folder }: Home): boolean {
-  return MACHINE_HOOKS.some((event) =>
-    ['pre', 'post'].some((when) => existsSync(path.join(folder, 'hooks', `${when}-${event}`))),
-  );
+export function hasHooks(home: Home): boolean {
+  return MACHINE_HOOKS.some((event) => hasHook(home, `pre-${event}`) || hasHook(home, `post-${event}`));
+}
+
+export function hasHook({ folder }: Home, name: `${'pre' | 'post'}-${HookEvent}`): boolean {
+  return existsSync(path.join(folder, 'hooks', name));
 }
 
 /** Returns a hook, or null if missing. Throws `refused` if other users can modify it, and `config` if it cannot run. */

@@ -105,6 +105,8 @@ export const EVENTS = {
   shell_opens: 'note',
   hook_says: 'note',
   no_cloud_init: 'warning',
+  preparation_skipped: 'note',
+  preparation_failed: 'warning',
   file_ignored: 'warning',
   value_doubtful: 'warning',
   backup_damaged: 'warning',

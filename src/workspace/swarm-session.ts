@@ -28,6 +28,7 @@ import { isSameMachine } from '../machines/identity.ts';
 import { refreshInventory } from './inventory/refresh.ts';
 import { warnOfDuration } from './duration.ts';
 import { openSwarm, withRecordedSwarm } from './open-swarm.ts';
+import { warnOfFailedPreparation } from './preparation-errors.ts';
 import { resticSourceOf } from './restic-source.ts';
 import { warnOfSkippedConfig } from './skipped-engine-config.ts';
 import { discardFutureAuthority } from './future-authority.ts';
@@ -174,7 +175,10 @@ export async function withSwarmAccess<T>(
           signal: ctx.signal,
           limit,
           prepared: ctx.choice.prepared ?? new Map(),
-          onBootstrapped: (outcomes) => warnOfSkippedConfig(ctx, outcomes),
+          onBootstrapped: (outcomes) => {
+            warnOfFailedPreparation(ctx, outcomes);
+            warnOfSkippedConfig(ctx, outcomes);
+          },
           beforeJoin: () => shareControllerKeys(ctx, open),
         },
         open,

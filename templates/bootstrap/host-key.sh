@@ -14,7 +14,8 @@ else
   cp belt_host_key.pub ssh_host_ed25519_key.pub
   if [ -f belt_host_key ]; then mv belt_host_key ssh_host_ed25519_key; fi
   rm -f ssh_host_ecdsa_key* ssh_host_rsa_key* ssh_host_dsa_key*
-  sync
+  # Flushing all files would wait for the packages that the machine is installing.
+  sync ssh_host_ed25519_key ssh_host_ed25519_key.pub . 2>/dev/null || sync
   sh -c {{reload}}
   printf 'belt: key swapped\n'
 fi

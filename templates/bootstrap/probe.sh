@@ -51,4 +51,5 @@ probe() {
   fi
   say end
 }
+await_preparation
 probe

@@ -1,3 +1,3 @@
-# The definitions from probe.sh that act.sh requires, for a second channel that gathers no facts.
+# The definitions from probe.sh that act.sh requires, for a shell that gathers no facts.
 R=${BELT_ROOT:-}
 say() { printf 'belt: %s\n' "$*"; }

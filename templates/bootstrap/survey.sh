@@ -39,15 +39,22 @@ survey_disks() {
   done </proc/self/mounts
 }
 
-# Whether Docker's default directory holds no container, volume, image, plugin or Swarm state.
+# is_engine_empty FOLDER: whether Docker's directory holds no container, volume, image, plugin or Swarm state.
 is_engine_empty() (
-  [ -e /var/lib/docker ] || [ -L /var/lib/docker ] || exit 0
-  cd /var/lib/docker 2>/dev/null && [ -r . ] || exit 1
+  [ -e "$1" ] || [ -L "$1" ] || exit 0
+  cd "$1" 2>/dev/null && [ -r . ] || exit 1
   # The last pattern matches the directory of a user namespace.
   for entry in containers/* volumes/*/ image/*/imagedb/content/*/* plugins/*/config.json swarm/* [0-9]*.[0-9]*; do
     [ ! -e "$entry" ] || exit 1
   done
 )
+
+# Whether the preparation at boot has configured the engine, and nobody has used or changed it since.
+is_engine_unused() {
+  [ ! -e /etc/belt/agent.json ] && [ -r /var/lib/belt/boot-engine ] &&
+    [ "$(cat /etc/docker/daemon.json 2>&1)" = "$(cat /var/lib/belt/daemon.json.ours 2>&1)" ] &&
+    is_engine_empty "$(cat /var/lib/belt/boot-engine)"
+}
 
 # Reports engines from any source: binaries, processes, the socket, services and packages.
 survey_engines() {
@@ -64,13 +71,17 @@ survey_engines() {
     daemon=${daemon:-$process/exe}
   done
   if [ -n "$daemon" ]; then say fact engine-version "$("$daemon" --version 2>/dev/null)"; fi
-  if [ -n "$daemon" ] && is_engine_empty; then say fact engine-empty yes; fi
+  if [ -n "$daemon" ] && is_engine_empty /var/lib/docker; then say fact engine-empty yes; fi
+  unused=
+  if is_engine_unused; then unused=yes && say fact engine-unused yes; fi
   if [ -e /etc/docker/daemon.json ]; then say fact engine-config "$(base64 </etc/docker/daemon.json | tr -d '\n')"; fi
   if [ -S /var/run/docker.sock ] && grep -qs '"data-root"' /etc/docker/daemon.json && systemctl -q is-active docker.service 2>/dev/null; then
     say fact storage-driver "$(timeout 10 docker info --format '{{.Driver}}' 2>/dev/null)"
   fi
   # Inside another engine's container, the data root is on a file system that cannot hold further overlay layers.
-  [ -n "$daemon" ] || say fact file-system "$(stat -f -c %T /var/lib/docker 2>/dev/null || stat -f -c %T /var/lib)"
+  if [ -z "$daemon" ] || [ -n "$unused" ]; then
+    say fact file-system "$(stat -f -c %T /var/lib/docker 2>/dev/null || stat -f -c %T /var/lib)"
+  fi
   if [ -S /var/run/docker.sock ]; then say fact socket "$(readlink -f /var/run/docker.sock)"; fi
   if [ -d /run/systemd/system ]; then
     systemctl show -p Id -p LoadState -p ActiveState -p UnitFileState docker.service docker.socket snap.docker.dockerd.service firewalld.service 2>/dev/null |

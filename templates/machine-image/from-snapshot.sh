@@ -7,4 +7,3 @@ if [ "$(cat /etc/belt-instance 2>/dev/null)" != "$instance" ]; then
   : >/etc/machine-id
   echo "$instance" >/etc/belt-instance
 fi
-exec /usr/local/sbin/boot

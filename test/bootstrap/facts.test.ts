@@ -18,6 +18,8 @@ describe('facts', () => {
   test('are parsed', () => {
     expect(parseFacts('node1', lines)).toEqual({
       root: '',
+      preparationError: null,
+      preparationNotes: [],
       arch: 'x86_64',
       aheadMs: null,
       service: 'systemd',

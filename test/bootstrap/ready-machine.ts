@@ -85,4 +85,6 @@ export const ready: Facts = {
   agentOf: 'node1',
   running: true,
   outdated: [],
+  preparationError: null,
+  preparationNotes: [],
 };

@@ -50,6 +50,8 @@ const PLAIN = [
   'tail',
   'command',
   'env',
+  'tar',
+  'sha512sum',
 ];
 
 export class Workbench {
@@ -57,6 +59,8 @@ export class Workbench {
   readonly authority: Authority = createAuthority(CLUSTER_ID, Date.now());
   /** Bytes that went to each machine. */
   readonly sent = new Map<string, number>();
+  /** The machines to which belt has uploaded the runtime. */
+  readonly uploadedTo = new Set<string>();
   /** What the operator's side holds of each machine. */
   standing: RecordedIdentity = NO_RECORDED_IDENTITY;
   nowMs: () => number = Date.now;
@@ -137,6 +141,7 @@ export class Workbench {
     const write = child.stdin.write.bind(child.stdin);
     child.stdin.write = ((chunk: Uint8Array, ...rest: []) => {
       this.sent.set(name, (this.sent.get(name) ?? 0) + chunk.length);
+      if (Buffer.from(chunk).includes('say stored')) this.uploadedTo.add(name);
       return write(chunk, ...rest);
     }) as typeof child.stdin.write;
     const exit = new Promise<{ code: number | null }>((resolve) => child.once('close', (code) => resolve({ code })));

@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-import { LOOPBACK_ONLY, SHARED_CACHE } from '../shared-cache.ts';
+import { LOOPBACK_ONLY, NO_REGISTRY, SHARED_CACHE } from '../shared-cache.ts';
 import { BELT, SOURCE_BELT } from '../program.ts';
 
 export interface Ran {
@@ -47,6 +47,7 @@ export function commandLine(config: string, env: Readonly<Record<string, string>
     HOME: folder,
     ...SHARED_CACHE,
     ...LOOPBACK_ONLY,
+    ...NO_REGISTRY,
     ...env,
   };
   const start = (words: readonly string[]): Running => {

@@ -65,6 +65,9 @@ describe.skipIf(skipReason !== null)('the book’s session', () => {
     await belt('active node1');
     expect((await belt('active')).trim()).toBe('swarm2k/node1');
     expect(await belt('docker version')).toMatch(/Server:/);
+    // The machine has installed both at its first boot.
+    const prepared = await belt('exec node1 -- cat /run/belt-preparation/steps.log /run/belt-preparation/runtime.log');
+    expect(prepared).toMatch(/done engine\n.*done runtime\n/s);
     expect(await belt('docker swarm init')).toMatch(/Swarm initialized/);
   });
 

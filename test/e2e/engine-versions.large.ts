@@ -73,7 +73,10 @@ describe.skipIf(skipReason !== null).each(engines)(
     }
 
     test('bootstrap and form 3/3', async () => {
-      writeFileSync(path.join(session.folder, '.belt.yml'), `driver: docker\nimage: ${image}\n`);
+      writeFileSync(
+        path.join(session.folder, '.belt.yml'),
+        `driver: docker\nimage: ${image}\ninstall_at_boot: false\n`,
+      );
       await belt(`cluster new ${session.cluster}`);
       await belt("create 1gb 'mg[0:2]' node1 --region a,b,c");
       expect(/end-of-life/.test(await bootstrap(['mg0', 'mg1', 'mg2', 'node1']))).toBe(version === '20.10');

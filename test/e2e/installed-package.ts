@@ -1,38 +1,16 @@
 /** belt as a user installs it: packed by npm, run by the newest Node.js, with an empty cache. Requires `.ci/node`. */
-import { once } from 'node:events';
-import { createReadStream, existsSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { expect } from 'vitest';
 
-import { lockedRuntimes } from '../../src/bootstrap/runtime-program.ts';
 import { ROOT } from '../install/context.ts';
-
-const DOWNLOADS = '/opt/belt-node';
+import { DOWNLOADS } from './npm-registry.ts';
 
 export const NEWEST_NODE = `${DOWNLOADS}/bin/node`;
-export const PINNED = lockedRuntimes(ROOT).find(({ name }) => name === `node-linux-${process.arch}`);
-export const PINNED_FILE = `${DOWNLOADS}/${PINNED.name}-${PINNED.version}.tgz`;
-
-/** An npm registry on loopback that has only the pinned runtime. It drops every request while `isDown` is set. */
-export async function startRegistry() {
-  const { name, version, integrity } = PINNED;
-  const server = createServer((request, response) => {
-    if (registry.isDown) return request.socket.destroy();
-    if (request.url.endsWith('.tgz')) return createReadStream(PINNED_FILE).pipe(response);
-
-    const dist = { integrity, tarball: `${registry.url}/${path.basename(PINNED_FILE)}` };
-    response.end(JSON.stringify({ name, versions: { [version]: { name, version, dist } } }));
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-
-  const registry = { url: `http://127.0.0.1:${server.address().port}`, isDown: false, close: () => server.close() };
-  return registry;
-}
 
 /** Installs the package into the session's folder, and makes it the session's belt. Returns the package's folder. */
 export async function installPackage(session, registry) {
-  if (![NEWEST_NODE, PINNED_FILE].every(existsSync)) throw new Error('The newest Node.js is missing. Run .ci/node.');
+  if (!existsSync(NEWEST_NODE)) throw new Error('The newest Node.js is missing. Run .ci/node.');
   const { folder, env } = session;
   const prefix = path.join(folder, 'prefix');
 

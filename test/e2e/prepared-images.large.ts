@@ -110,14 +110,17 @@ describe.skipIf(skipReason !== null)('prepared images', { timeout: 900_000 }, ()
       apt: { preserve_sources_list: true },
       locale: false,
     };
-    await session.belt('create 1gb base --region a');
+    expect(await session.tried('create 1gb base --region a', '', { BELT_INSTALL_AT_BOOT: 'false' })).toMatchObject({
+      code: 0,
+    });
     await session.on(
       'base',
       [
         'set -e; apt-get update -qq',
         'DEBIAN_FRONTEND=noninteractive apt-get install -yqq --no-install-recommends cloud-init >/dev/null',
         write('/etc/cloud/cloud.cfg.d/99-machine.cfg', JSON.stringify(settings)),
-        seed('builder', createInjectedKey([login.publicKey]).userData),
+        // The builder must keep the host key that belt has given it.
+        seed('builder', '#cloud-config\nssh_deletekeys: false\n# -----BEGIN OPENSSH PRIVATE KEY-----\n'),
         // On a cloud, the engine's directory is part of the snapshot.
         write('/etc/docker/daemon.json', '{"data-root":"/srv/docker","storage-driver":"vfs"}'),
         'ssh-keygen -qt ed25519 -N "" -f /etc/ssh/belt_host_key',
@@ -133,7 +136,7 @@ describe.skipIf(skipReason !== null)('prepared images', { timeout: 900_000 }, ()
     const [{ privateIpv4 }] = await json('ls mg0');
     const boot = async (name, at) => {
       // The driver's own reset is left out, so that only the image and cloud-init decide the result.
-      const command = [
+      const Cmd = [
         '/bin/sh',
         '-c',
         `${seed(name, contact.userData)}\neval "$(sed /ssh-keygen/d /usr/local/sbin/boot)"`,
@@ -146,9 +149,9 @@ describe.skipIf(skipReason !== null)('prepared images', { timeout: 900_000 }, ()
         type: TYPES[1],
         imageTag: image.id,
         network: networkName(order),
-        command,
       };
-      await (await docker.createContainer(containerSpec(order, placement, await hostFacts(docker)))).start();
+      const spec = containerSpec(order, placement, await hostFacts(docker));
+      await (await docker.createContainer({ ...spec, Cmd })).start();
 
       const signal = AbortSignal.timeout(300_000);
       const target = {

@@ -70,6 +70,7 @@ describe.skipIf(skipReason !== null)('hosts with RPM packages', { timeout: 10 * 
 
   test('install the engine with their package manager, and form a swarm', async () => {
     await session.belt('cluster new --driver docker rpms');
+    await session.belt('cluster update install_at_boot=false');
     await session.belt(`create 1gb ${hosts.join(' ')} --image debian-12`);
     writeFileSync(path.join(session.folder, 'emulate'), EMULATE_DISTRO);
     for (const host of hosts) {

@@ -1,15 +1,21 @@
 /**
  * Before the first suite: the machine image, which takes a minute where it is not there yet, so that no suite's time
- * limit pays for it; and the end of cuts that an earlier run left.
+ * limit pays for it; and the end of cuts that an earlier run left. Machines download their runtime from this process.
  */
 import { connect } from '../../drivers/docker/driver.ts';
 import { ensureImage } from '../../drivers/docker/image.ts';
 import { ensureOperatorFiles, ensureStockDisk } from '../vm/stock/images.ts';
+import { startMirror } from './npm-registry.ts';
 import { healLeft } from './partition.ts';
 import { OPTIONS, skipReason } from './stage.ts';
 
 export default async function setup(): Promise<void> {
   if (skipReason !== null) return;
+  await prepareEngine();
+  process.env['npm_config_registry'] = (await startMirror()).url;
+}
+
+async function prepareEngine(): Promise<void> {
   await healLeft(connect(OPTIONS));
   const started = Date.now();
   // From packages: a registry behind a silent firewall is asked for minutes.
@@ -23,10 +29,8 @@ export default async function setup(): Promise<void> {
   console.log(`machine image ${tag} is there after ${((Date.now() - started) / 1000).toFixed(1)} s`);
 }
 
-if (import.meta.main) {
-  await setup();
-  if (skipReason === null) {
-    await ensureStockDisk();
-    await ensureOperatorFiles();
-  }
+if (import.meta.main && skipReason === null) {
+  await prepareEngine();
+  await ensureStockDisk();
+  await ensureOperatorFiles();
 }

@@ -1,6 +1,7 @@
 /**
  * The README's fleet, from the installed package under the newest Node.js. That Node.js does not start on these
- * machines, because they lack libatomic. Only node1 has to install Docker.
+ * machines, because they lack libatomic. Only node1 has to install Docker. The machines cannot reach the registry on this
+ * computer's loopback, so they get their runtime from belt.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -9,7 +10,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { buildVersion } from '../../src/swarm-agent/bundle.ts';
 import { DASHBOARD_CHECK, ROOT } from '../install/context.ts';
 import { dockerPortTests } from './docker-port.ts';
-import { installPackage, NEWEST_NODE, PINNED, PINNED_FILE, startRegistry } from './installed-package.ts';
+import { installPackage, NEWEST_NODE } from './installed-package.ts';
+import { PINNED, PINNED_FILE, startRegistry } from './npm-registry.ts';
 import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { writeWebContext } from './stack-images.ts';
@@ -137,6 +139,9 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
     expect(notes).toContainEqual(expect.stringContaining("gets this computer's Node.js"));
     await user.belt('swarm init mg0');
     expect(await on('mg0', '/opt/belt/node --version')).toBe(await succeeds('node --version'));
+
+    const [again] = await json('bootstrap mg0');
+    expect(again).toMatchObject({ steps: [], notes: expect.arrayContaining([expect.stringContaining('keeps its')]) });
   });
 
   test('bootstrap --runtime repairs the only manager, whose runtime does not start', async () => {
@@ -148,11 +153,11 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
     await user.belt('service ls');
   });
 
-  test('offline, keeps a runtime that works', async () => {
+  test('offline, recognizes the pinned runtime without its package', async () => {
     clearCache();
     const [{ steps, notes }] = await json('bootstrap mg0');
     expect(steps).toEqual([]);
-    expect(notes).toContainEqual(expect.stringContaining('keeps its Node.js'));
+    expect(notes.join()).not.toContain('Node.js');
   });
 
   test('forms 3/3 and joins workers with the downloaded runtime, and a later bootstrap changes nothing', async () => {

@@ -1,7 +1,7 @@
 import { assert, cmd } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
-import { evaluateConfig } from '../evaluate-config.ts';
-import type { BootstrapStep } from '../step.ts';
+import { type ConfigVerdict, evaluateConfig } from '../evaluate-config.ts';
+import type { BootstrapStep, Deed } from '../step.ts';
 
 /** Merges `engine_config` into daemon.json and reloads the engine. A restart stops containers, so it is opt-in. */
 export const engineConfig: BootstrapStep = {
@@ -19,10 +19,11 @@ export const engineConfig: BootstrapStep = {
     assert(host !== null, 'a simulated machine has no engine');
     const verdict = evaluateConfig(host, engine, asRoot, mayRestart);
     assert(verdict.do === 'write', 'preflight rejects an unusable configuration');
-    const bytes = Buffer.from(verdict.text);
-    return {
-      script: renderShell('bootstrap/engine-config.sh', { length: bytes.length, how: verdict.method }),
-      payload: [bytes],
-    };
+    return configDeed(verdict);
   },
 };
+
+export function configDeed({ text, method }: Extract<ConfigVerdict, { do: 'write' }>): Deed {
+  const bytes = Buffer.from(text);
+  return { script: renderShell('bootstrap/engine-config.sh', { length: bytes.length, how: method }), payload: [bytes] };
+}

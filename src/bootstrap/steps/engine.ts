@@ -1,8 +1,9 @@
 import { assert } from '../../errors.ts';
-import { evaluateEngine, needsExtraModules, type InstallRecipe } from '../evaluate-engine.ts';
+import { type EngineVerdict, evaluateEngine, needsExtraModules, type InstallRecipe } from '../evaluate-engine.ts';
 import { readTemplate, renderShell, type Variables } from '../../files/template.ts';
 import type { Deed, BootstrapStep } from '../step.ts';
 import type { EngineSpec } from '../desired-state.ts';
+import type { HostFacts } from '../host-facts.ts';
 
 /** Who signs Docker's own packages: for apt, and for dnf. */
 const DOCKER_KEYS = '9DC858229FC7DD38854AE2D88D81803C0EBFCD88 060A61C51B558A7F742B77AAC52FEB6B621E9F35';
@@ -30,15 +31,24 @@ export const engine = {
     assert(host !== null, 'a machine without a host of its own has no engine');
     const verdict = evaluateEngine(host, wanted.engine, wanted.asRoot);
     assert(verdict.do === 'install' || verdict.do === 'start', 'what is refused is refused before');
-    const start = renderShell('bootstrap/engine-start.sh', {
-      unit: verdict.do === 'start' ? verdict.unit : 'docker.service',
-    });
-    const modules = needsExtraModules(host) ? renderShell('bootstrap/kernel-modules.sh') : '';
-    if (verdict.do === 'start') return { script: `${modules}${start}`, payload: [] };
-    const { script, payload } = installation(verdict.recipe, wanted.engine);
-    return { script: verdict.only === 'client' ? `${script}finish\n` : `${script}${modules}${start}`, payload };
+    return engineDeed(host, verdict, wanted.engine);
   },
 } satisfies BootstrapStep;
+
+export function engineDeed(
+  host: HostFacts,
+  verdict: Extract<EngineVerdict, { do: 'install' | 'start' }>,
+  spec: EngineSpec,
+): Deed {
+  const start = renderShell('bootstrap/engine-start.sh', {
+    unit: verdict.do === 'start' ? verdict.unit : 'docker.service',
+  });
+  const modules = needsExtraModules(host) ? renderShell('bootstrap/kernel-modules.sh') : '';
+  if (verdict.do === 'start') return { script: `${modules}${start}`, payload: [] };
+
+  const { script, payload } = installation(verdict.recipe, spec);
+  return { script: verdict.only === 'client' ? `${script}finish\n` : `${script}${modules}${start}`, payload };
+}
 
 function describe({ installer: by, packages, repository }: InstallRecipe, only: 'client' | null): string {
   if (only === 'client') return 'install the Docker CLI';

@@ -1,5 +1,5 @@
 import { renderShell } from '../../files/template.ts';
-import type { BootstrapStep } from '../step.ts';
+import type { BootstrapStep, Deed } from '../step.ts';
 
 const PATH = '/etc/sysctl.d/60-belt.conf';
 
@@ -8,8 +8,10 @@ export const kernel: BootstrapStep = {
   id: 'kernel',
   check: (facts, wanted) =>
     facts.service !== 'systemd' || facts.files.get(PATH) === wanted.sysctl.sha256 ? null : 'raise kernel limits',
-  act: (_facts, wanted) => ({
-    script: renderShell('bootstrap/kernel.sh', { text: wanted.sysctl.text }),
-    payload: [],
-  }),
+  act: (_facts, wanted) => kernelDeed(wanted.sysctl.text),
 };
+
+export const kernelDeed = (text: string): Deed => ({
+  script: renderShell('bootstrap/kernel.sh', { text }),
+  payload: [],
+});

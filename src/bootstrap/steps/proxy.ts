@@ -2,29 +2,31 @@ import { hash } from 'node:crypto';
 
 import { assert } from '../../errors.ts';
 import { renderFile, renderShell } from '../../files/template.ts';
-import type { BootstrapStep } from '../step.ts';
-import type { EngineSpec } from '../desired-state.ts';
+import type { BootstrapStep, Deed } from '../step.ts';
 
 const PATH = '/etc/systemd/system/docker.service.d/belt-proxy.conf';
 /** Destinations that bypass the proxy: localhost and private networks. */
-const DIRECT = 'localhost,127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,169.254.0.0/16';
+export const DIRECT = 'localhost,127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,169.254.0.0/16';
 
 /** Configures `machine_proxy` for packages, the engine and images on machines without direct internet access. */
 export const proxy: BootstrapStep = {
   id: 'proxy',
   check: ({ host, service, files }, { engine }) => {
     if (host === null || service !== 'systemd' || engine.kind === 'none' || engine.proxy === undefined) return null;
-    const sha256 = hash('sha256', unitOf(engine));
+    const sha256 = hash('sha256', unitOf(engine.proxy));
     return files.get(PATH) === sha256 ? null : `use the proxy ${engine.proxy} for packages and images`;
   },
   act: (_facts, { engine }) => {
     assert(engine.proxy !== undefined, 'the step runs only if a proxy is set');
-    const { hostname, port } = new URL(engine.proxy);
-    const unit = unitOf(engine);
-    const variables = { proxy: engine.proxy, host: hostname, port: port || '80', direct: DIRECT, length: unit.length };
-    return { script: renderShell('bootstrap/proxy.sh', variables), payload: [unit] };
+    return proxyDeed(engine.proxy);
   },
 };
 
-const unitOf = ({ proxy: url = '' }: EngineSpec): Buffer =>
-  Buffer.from(renderFile('engine-proxy.conf', { proxy: url, direct: DIRECT }));
+export function proxyDeed(url: string): Deed {
+  const { hostname, port } = new URL(url);
+  const unit = unitOf(url);
+  const variables = { proxy: url, host: hostname, port: port || '80', direct: DIRECT, length: unit.length };
+  return { script: renderShell('bootstrap/proxy.sh', variables), payload: [unit] };
+}
+
+const unitOf = (url: string): Buffer => Buffer.from(renderFile('engine-proxy.conf', { proxy: url, direct: DIRECT }));

@@ -35,7 +35,7 @@ import {
 } from './create-cost.ts';
 import { yieldToNamesakes } from './created-twice.ts';
 import { type FailedCreate, rollBackCreate } from './roll-back-create.ts';
-import { checkUserData, cloudInitFile } from './user-data.ts';
+import { checkUserData, cloudInitFile, userDataOf } from './user-data.ts';
 import { isolatedListers } from '../../workspace/provider-outage.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 
@@ -155,7 +155,9 @@ async function createFromImage(
   warnAboutDroppedRecords(ws, plan, deps);
   if (choice.isStandalone) await reportPrice(ws, request, plan);
 
-  const created = await executePlan(ws, request, plan, deps);
+  const hasUserData = driver.abilities.userData && plan.orders.some(({ resumed }) => !resumed);
+  const contactOf = hasUserData ? await userDataOf(ws, request) : undefined;
+  const created = await executePlan(ws, request, plan, { ...deps, contactOf });
   const failure = outcomeError(created, 'created');
   if (failure !== null && choice.rollback) await rollBackCreate(ws, deps, { plan, created, failure });
 
@@ -205,6 +207,7 @@ async function depsOf(
   { driver, settings }: ResolvedRequest,
   { store, files, tag }: LockedCluster,
 ): Promise<CreateDeps> {
+  await checkUserData(ws, { driver, settings });
   const file = cloudInitFile(ws, { driver, settings });
   if (file !== null && !driver.abilities.userData)
     ws.tell('no_cloud_init', `Ignoring ${file}, because this driver does not support cloud-init`);
@@ -215,7 +218,6 @@ async function depsOf(
     driver,
     otherDrivers: await isolatedListers(ws, others),
     sshPublicKeys: [clusterPublicKey(files), ...((settings.top.ssh_keys?.value as string[] | undefined) ?? [])],
-    withOwn: await checkUserData(ws, { driver, settings }),
     onDown: (down) =>
       ws.tell(
         'driver_silent',

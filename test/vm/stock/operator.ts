@@ -6,7 +6,7 @@ import path from 'node:path';
 import { sh, until } from '../../e2e/stage.ts';
 import { HOST, run } from '../../lab/namespaces.ts';
 import { BELT } from '../../program.ts';
-import { OWN_MACHINES, SHARED_CACHE } from '../../shared-cache.ts';
+import { NO_REGISTRY, OWN_MACHINES, SHARED_CACHE } from '../../shared-cache.ts';
 import { ensureOperatorFiles } from './images.ts';
 
 /** The control groups are mounted read-only, and the steps of a build require their own. */
@@ -45,6 +45,7 @@ docker run --detach --name ${container} ${CONFINEMENT} --network none --volume /
     DOCKER_HOST: `unix://${home}/engine/docker.sock`,
     ...SHARED_CACHE,
     ...OWN_MACHINES,
+    ...NO_REGISTRY,
   };
   /** Runs a shell command, in which `belt` and `docker` are the operator's. It does not check the exit code. */
   const shell = (command: string, { cwd = home, timeoutMs = 900_000 } = {}) =>

@@ -1,0 +1,56 @@
+/** Machines of the docker driver that prepare themselves at boot, when their settings change or a step fails. */
+import { writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+
+import { asOneSession } from './one-session.ts';
+import { Session } from './session.ts';
+import { skipReason } from './stage.ts';
+
+/** The first installation on the machine named `faulty` fails. */
+const CLOUD_INIT = `#cloud-config
+write_files:
+  - path: /etc/apt/apt.conf.d/99-fault
+    content: 'DPkg::Pre-Invoke { "[ $(hostname) != faulty ] || ! mkdir /run/has-failed"; };'
+runcmd:
+  - sleep 3; command -v dockerd >/srv/engine-before-runcmd
+`;
+
+describe.skipIf(skipReason !== null)('the preparation at boot', () => {
+  const user = new Session('preparation');
+  const stepsOf = async (name) =>
+    JSON.parse(await user.belt(`bootstrap ${name} --json`))[0].steps.map(({ step }) => step);
+  asOneSession();
+
+  beforeAll(async () => {
+    writeFileSync(`${user.folder}/cloud-init.yml`, CLOUD_INIT);
+    await user.belt('cluster new --driver docker preparation');
+    await user.belt(
+      `cluster update cloud_init=cloud-init.yml 'engine_config={"mtu":1400,"data-root":"/var/lib/docker/a"}'`,
+    );
+    await user.belt('create 1gb sound faulty');
+  });
+  afterAll(() => user.close());
+
+  test("runs after the user's commands, and a bootstrap applies an engine_config that has changed since", async () => {
+    await user.belt(`cluster update 'engine_config={"log-driver":"local"}'`);
+
+    expect(await stepsOf('sound')).toEqual(['engine-config', 'agent', 'configuration', 'service', 'certificate']);
+    expect(await user.on('sound', 'cat /srv/engine-before-runcmd')).toBe('');
+    const info = await user.on('sound', 'docker info -f "{{.LoggingDriver}} {{.DockerRootDir}}"');
+    expect(info).toBe('local /var/lib/docker\n');
+  });
+
+  test('a failed installation is reported, and repeated over SSH', async () => {
+    const { code, stderr } = await user.tried('swarm init faulty');
+
+    expect(code, stderr).toBe(0);
+    expect(stderr).toMatch(/preparation at boot failed on faulty.*engine: .*Pre-Invoke/);
+  });
+
+  test('does not run again at the next boot', async () => {
+    await user.belt('restart sound --yes');
+
+    expect(await stepsOf('sound')).not.toContain('runtime');
+    await user.on('sound', 'test ! -e /run/belt-preparation');
+  });
+});
