@@ -1,4 +1,5 @@
 /** Unreachable machines that keep running, while their cloud answers. db has two rows on node1, and its backup has one. */
+import { LAG_MS } from '../world/world.ts';
 import * as story from './steps.ts';
 
 const { ALWAYS, CREATE, REPAIR, WRITE, assume, breaks, byBob, ok, refused, run, setUp, start, wait } = story;
@@ -23,6 +24,15 @@ export const FENCE_EVENTS = {
     const machine = world.machines.find(({ name, isOn, isIsolated }) => name === node && !isOn && !isIsolated);
     world.setPower(machine, true);
     if (!isReachable) world.isolate(machine);
+  },
+  'note-failure': ({ world }) => {
+    world.state.failedAt = Date.now();
+  },
+  'expect-early-order': ({ world }, { region }) => {
+    const created = world.machines.filter(({ listed }) => listed.region === region);
+    const delays = created.map(({ listed }) => Date.parse(listed.createdAt) - world.state.failedAt);
+    if (delays.length === 0 || !delays.every((ms) => ms < LAG_MS.down))
+      throw new Error(`The machines were ordered ${delays} ms after the failure`);
   },
   /** The cloud rejects every change of the machine's power. */
   'jam-power': (_, { machine }) => {
@@ -143,6 +153,16 @@ export const FENCE_STORIES = {
     [...isolate('mg0', 'node1'), { do: 'jam-power', node: 'node1' }],
     run('swarm replace --relocate a=d', 3, 'Powered off mg0', 'Cannot power off node1', '--allow-data-loss'),
     ok('swarm replace --relocate a=d --allow-data-loss', 'shop_data on node1: restored'),
+  ],
+  'a relocation orders its machines before the managers have noticed the failure': [
+    BACKED_UP,
+    [
+      { do: 'isolate', node: 'mg0' },
+      { do: 'isolate', node: 'node1' },
+      { do: 'note-failure', isSetup: true },
+    ],
+    ok('swarm replace --relocate a=d', 'shop_data on node1: restored'),
+    { do: 'expect-early-order', region: 'd', isSetup: true },
   ],
   'a relocation does not wait for the lease of a lost controller': [
     BACKED_UP,

@@ -3,6 +3,7 @@ import { MINIMUM_AGENT_VERSION } from '../../../src/planning/swarm/agent-version
 import { deflateRawSync, gunzipSync, gzipSync } from 'node:zlib';
 
 import { BeltError } from '../../../src/errors.ts';
+import { AGENT_PORT } from '../../../src/net/ports.ts';
 import { bindCandidate, candidatesOf } from '../../../src/planning/volumes/engine-lists.ts';
 import { limitScan } from '../../../src/planning/volumes/model.ts';
 import { clock } from '../runtime/clock.ts';
@@ -45,6 +46,10 @@ const statusOf = (world, node) => (silentMs(world, node) < LAG_MS.down ? 'ready'
 const managerStatus = (world, node) =>
   node === world.leader ? 'leader' : world.hostOf(node) ? 'reachable' : 'unreachable';
 const member = ({ id, name, address, datacenter }) => ({ id, name, address, datacenter, voter: true, near: null });
+
+const isAgentOff = (machines, address) =>
+  address.endsWith(`:${AGENT_PORT}`) &&
+  !machines.some(({ listed, isOn }) => isOn && address.startsWith(`${listed.privateIpv4}:`));
 
 /** Leaves out the nodes that only Docker knows, between a detach and an adoption. */
 const attached = (world, nodes) => nodes.filter((node) => node && !world.named(node.name)?.isDetached);
@@ -277,9 +282,9 @@ export const AGENT_CALLS = {
   'node.cluster-metrics': () => ({ text: '' }),
   'node.conflicts': (world, params, machine) =>
     conflictsOn(machine, async (path) => dockerApi(world, machine, { method: 'GET', path }), params),
-  'node.reach': ({ state }, { addresses }) => ({
+  'node.reach': ({ state, machines }, { addresses }) => ({
     unreached: addresses
-      .filter((address) => address.endsWith(`:${state.blockedPort}`))
+      .filter((address) => address.endsWith(`:${state.blockedPort}`) || isAgentOff(machines, address))
       .map((address) => ({ address, why: 'timed out' })),
   }),
   'node.renew': () => ({ changed: false }),

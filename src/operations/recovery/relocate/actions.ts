@@ -68,7 +68,7 @@ export function beginGenerationIfRebuilt(context: Relocating): Promise<void> {
 }
 
 export const findReturned = (context: Relocating, names: readonly string[]): Promise<string[]> =>
-  withManagers(context, (ws, swarm) => findRunning(ws, swarm, names));
+  withManagers(context, async (ws, swarm) => (await findRunning(ws, swarm, names)).running);
 
 export const declareNodesLost = ({ ws, move }: Relocating): Promise<void> =>
   declareLost(ws, move.relocation, (name) => move.replacements.get(name) ?? null);

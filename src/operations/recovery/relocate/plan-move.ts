@@ -1,6 +1,6 @@
 /** Reads what the relocation of a surviving swarm depends on. It works without quorum, and changes nothing. */
 import { pollUntil } from '../../../concurrency/poll.ts';
-import { isBeltError } from '../../../errors.ts';
+import { failureIn, isBeltError } from '../../../errors.ts';
 import { hasUnrestoredData, lostMachines } from '../../../planning/machines/deferred.ts';
 import { type NodeLiveness, showsLife } from '../../../planning/nodes/liveness.ts';
 import { hasLeader, noSurvivorError } from '../../../planning/recovery/rebuild-plan.ts';
@@ -8,6 +8,8 @@ import { parseRelocations, type RelocationRule, ruleFor } from '../../../plannin
 import type { MovingWorkers } from '../../../planning/recovery/steps.ts';
 import { withoutPins } from '../../../planning/volumes/pin-label.ts';
 import type { PendingReplacement } from '../../../state/deferred-entry.ts';
+import { REACH_MAX } from '../../../swarm-agent/protocol/network-calls.ts';
+import { agentAddress } from '../../../swarm/client/agent-address.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { livenessIn, readFleet } from '../../../swarm/nodes/read-fleet.ts';
 import { readLostManagers, recordedState } from '../../../swarm/records/lost-managers.ts';
@@ -27,6 +29,9 @@ import { mayBeRunning } from '../../../planning/lifecycle/fence.ts';
 
 /** The managers take this long to notice that a node has failed. */
 const NOTICE = { forMs: 30_000, everyMs: 2_000 } as const;
+
+/** How long a manager may take to try the machines, ms. */
+const REACH_MS = 20_000;
 
 export interface RelocatingRequest extends RebuildRequest {
   readonly relocate?: readonly string[] | undefined;
@@ -56,6 +61,8 @@ export interface SwarmMove {
   /** The nodes with data that a backup has. */
   readonly restored: readonly string[];
   readonly notes: readonly string[];
+  /** The managers have not noticed every failure yet. The plan under the lease waits for that. */
+  readonly isPresumed: boolean;
 }
 
 /**
@@ -72,18 +79,47 @@ async function readSignsOfLife(ws: Workspace, swarm: Swarm): Promise<(NodeLivene
   }
 }
 
-/** The operator's own connection to a region can fail while the swarm still reaches it. */
-export async function findRunning(ws: Workspace, swarm: Swarm, names: readonly string[]): Promise<string[]> {
+/** Whether the manager fails to connect to each of the machines. */
+async function reachesNone(swarm: Swarm, manager: string, names: readonly string[]): Promise<boolean> {
+  const agents = names.flatMap((name) => swarm.machine(name) ?? []).map(agentAddress);
+  const addresses = [...new Set(swarm.addressesFor(agents.slice(0, REACH_MAX))(manager))];
+  if (addresses.length === 0) return false;
+
+  const answer = await swarm.node(manager, 'node.reach', { addresses }, { timeoutMs: REACH_MS }).catch(failureIn);
+  return !isBeltError(answer) && answer.unreached.length === addresses.length;
+}
+
+interface Running {
+  readonly running: string[];
+  /** The managers still list some of the other machines as alive. Those must not be declared lost yet. */
+  readonly isPresumed: boolean;
+}
+
+/**
+ * The operator's own connection to a region can fail while the swarm still reaches it, so this waits until the managers
+ * have noticed the failure too. With `mayPresume`, it suffices that their leader cannot connect to the machines.
+ */
+export async function findRunning(
+  ws: Workspace,
+  swarm: Swarm,
+  names: readonly string[],
+  { mayPresume = false } = {},
+): Promise<Running> {
   const answers = await swarm.healths(names, ANSWER_MS);
   const silent = new Set(answers.flatMap(({ machine, health }) => (health === null ? machine : [])));
+  const answering = names.filter((name) => !silent.has(name));
+  const survey = silent.size > 0 ? await swarm.survey() : null;
+  if (survey === null || !hasLeader(survey)) return { running: answering, isPresumed: false };
+
+  let isPresumed = false;
   const seenByManagers = async (): Promise<string[]> => {
     const nodes = await readSignsOfLife(ws, swarm);
-    return nodes.filter((node) => silent.has(node.name) && showsLife(node)).map(({ name }) => name);
+    const alive = nodes.filter((node) => silent.has(node.name) && showsLife(node)).map(({ name }) => name);
+    isPresumed = mayPresume && alive.length > 0 && (await reachesNone(swarm, survey.leader ?? '', alive));
+    return isPresumed ? [] : alive;
   };
-
-  const asks = silent.size > 0 && hasLeader(await swarm.survey());
-  const seen = asks ? await pollUntil(seenByManagers, ({ length }) => length === 0, NOTICE, ws.signal) : [];
-  return names.filter((name) => !silent.has(name) || seen.includes(name));
+  const seen = await pollUntil(seenByManagers, ({ length }) => length === 0, NOTICE, ws.signal);
+  return { running: names.filter((name) => !silent.has(name) || seen.includes(name)), isPresumed };
 }
 
 /** The nodes of an interrupted relocation, which the swarm has forgotten or already replaced. */
@@ -141,6 +177,9 @@ export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): 
     const unrecorded = nodes.filter(
       ({ name }) => machines[name] === undefined && !unfinished.some((one) => one.name === name),
     );
+    // No check follows a dry run, and the plan under the lease declares the machines lost.
+    const mayPresume = ws.choice.leased !== true && ws.choice.dryRun !== true;
+    let isPresumed = false;
     const relocation = await planRelocation(ws, {
       rules: texts,
       nodes,
@@ -151,7 +190,11 @@ export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): 
       sizes: { manager: typeof request.create === 'string' ? request.create : undefined },
       isMesh: mesh !== null,
       hasJoined: ({ name, datacenter }) => places.get(name) === datacenter,
-      findRunning: (names) => findRunning(ws, swarm, names),
+      findRunning: async (names) => {
+        const found = await findRunning(ws, swarm, names, { mayPresume });
+        isPresumed = found.isPresumed;
+        return found.running;
+      },
     });
     const moving = new Set(relocation.moves.map(({ name }) => name));
     const declared = new Set(relocation.lost.flatMap((one) => (relocation.superseded.includes(one) ? [] : one.name)));
@@ -196,6 +239,7 @@ export async function planSwarmMove(ws: Workspace, request: RelocatingRequest): 
       requiresBackups,
       restored: copies.flatMap(({ node, savedAt }) => (savedAt === null ? [] : node)),
       notes,
+      isPresumed,
     };
   });
 }

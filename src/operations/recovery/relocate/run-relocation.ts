@@ -37,8 +37,11 @@ export async function runRelocation(
   const lost = plan.move.relocation.lost.map(({ name }) => name);
   if (first === null) await withSwarm(ws, ws.cluster(), (swarm) => breakLostLease(swarm, lost));
 
-  const replace = (leased: Workspace): Promise<Relocated> =>
-    runStages(leased, request, { plan, isOrdered: first?.isOrdered ?? false });
+  const replace = async (leased: Workspace): Promise<Relocated> => {
+    // The new machines boot and prepare themselves while the managers notice the failure.
+    const isOrdered = first?.isOrdered ?? (plan.move.isPresumed && (await tryOrdering(leased, plan.move)));
+    return runStages(leased, request, { plan, isOrdered });
+  };
   const result = await withLease(ws, replace, { waitMs: DEPLOYMENT_WAIT_MS });
   const problems = [...result.problems, ...(await awaitServices(ws.with({}), result))];
   if (first === null) return { ...result, problems };
@@ -67,8 +70,12 @@ export async function cancelIfReturned(ws: Workspace, error: unknown): Promise<n
 }
 
 /** Returns whether the machines were ordered. A failure must not stop the rebuild, so the later attempt reports it. */
-async function tryOrdering(ws: Workspace, move: SwarmMove, { precedesRebuild = false } = {}): Promise<boolean> {
-  const phases = orderStage(move, { precedesRebuild, followsRebuild: !precedesRebuild });
+async function tryOrdering(
+  ws: Workspace,
+  move: SwarmMove,
+  { precedesRebuild = false, followsRebuild = false } = {},
+): Promise<boolean> {
+  const phases = orderStage(move, { precedesRebuild, followsRebuild });
   const order = (leased: Workspace): Promise<void> =>
     runPlan(leased, { phases, context: { ...beginProgress(leased), move }, managers: null });
   return (await withLease(ws, order, { allowWithoutQuorum: precedesRebuild }).catch(failureIn)) === undefined;
@@ -90,7 +97,7 @@ async function rebuildAndOrder(
     cancelIfReturned(ws, error),
   );
 
-  if (!ordersFirst) isOrdered = await tryOrdering(ws.with({}), move);
+  if (!ordersFirst) isOrdered = await tryOrdering(ws.with({}), move, { followsRebuild: true });
   return { ...(await awaitDocker(ws.with({}), work)), isOrdered };
 }
 
