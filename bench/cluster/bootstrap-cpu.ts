@@ -17,7 +17,7 @@ function cpuSeconds(id: string): number {
   return Number(/\d+/.exec(readFileSync(file, 'utf8'))) / (file.endsWith('.usage') ? 1e9 : 1e6);
 }
 
-/** Returns the floor and the bootstrap, each as the mean of all machines. One of them also serves the runtime. */
+/** Returns the floor and the bootstrap, each as the mean of all machines. */
 export async function bootstrapCpu(project: Project): Promise<readonly [Timing, Timing]> {
   const hosts = await bootedMachines(project);
   const ids = await project.run('docker', ['inspect', '--format', '{{.Id}}', ...hosts.map(({ id }) => id)]);

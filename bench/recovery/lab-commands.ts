@@ -18,11 +18,16 @@ export class LabCommands implements Commands {
   readonly #session: LabSession;
   readonly #env: Env;
 
-  constructor(session: LabSession) {
+  constructor(session: LabSession, registry: string) {
     this.folder = session.folder;
     this.#session = session;
     const { DOCKER_HOST = '', BELT_DEBUG = '' } = process.env;
-    this.#env = { PATH: `${path.dirname(BELT)}:${session.env['PATH']}`, DOCKER_HOST, BELT_DEBUG };
+    this.#env = {
+      PATH: `${path.dirname(BELT)}:${session.env['PATH']}`,
+      DOCKER_HOST,
+      BELT_DEBUG,
+      npm_config_registry: registry,
+    };
   }
 
   run(program: string, args: readonly string[], env: Env = {}): Promise<string> {

@@ -3,13 +3,15 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 
+import { startRegistry } from '../../test/e2e/npm-registry.ts';
 import { Lab } from '../../test/lab/lab.ts';
 import { containerName } from '../../test/lab/machines.ts';
-import { OUTSIDER } from '../../test/lab/model.ts';
+import { OPERATOR, OUTSIDER } from '../../test/lab/model.ts';
 import { namespacePath, serve } from '../../test/lab/namespaces.ts';
 import { failRegions, SCRIPTS } from '../../test/lab/region-scenario.ts';
 import { SCENARIOS, withScenario } from '../../test/lab/scenarios.ts';
 import { ECHO_PORT, type LabSession } from '../../test/lab/session.ts';
+import { SLOW_APT } from '../cloud-conditions.ts';
 import type { Host, Timing } from '../cluster/project.ts';
 import { DataService } from '../cluster/restore-data.ts';
 import { describeRatios, median } from '../ratios.ts';
@@ -59,7 +61,11 @@ function writeClusterFile(folder: string, layout: Layout, { whole }: Recovery): 
     workers: { count: 1, regions: [HOME], size: '2gb', names: 'node[1:9]' },
   };
   const network = whole.length > 1 ? 'mesh' : 'private';
-  writeFileSync(path.join(folder, 'belt.cluster.yml'), JSON.stringify({ network, groups }));
+  writeFileSync(
+    path.join(folder, 'belt.cluster.yml'),
+    JSON.stringify({ network, groups, cloud_init: 'cloud-init.yml' }),
+  );
+  writeFileSync(path.join(folder, 'cloud-init.yml'), SLOW_APT);
 }
 
 /** Runs `act`, and returns its result with the seconds until a cloud had a new machine. */
@@ -75,10 +81,10 @@ async function withFirstOrder<T>(lab: Lab, act: () => Promise<T>): Promise<{ res
   return { result, firstOrder };
 }
 
-async function measure(session: LabSession, recovery: Recovery): Promise<Round> {
+async function measure(session: LabSession, recovery: Recovery, registry: string): Promise<Round> {
   const { lab, folder } = session;
   const { lost, script } = SCENARIOS[recovery.scenario].story;
-  const commands = new LabCommands(session);
+  const commands = new LabCommands(session, registry);
   const containerOf = ({ publicIpv4 }: Host): string =>
     containerName(lab.hosts().find((host) => host.publicIpv4 === publicIpv4)?.name ?? '');
   const service = new DataService(commands, containerOf);
@@ -107,9 +113,11 @@ async function measure(session: LabSession, recovery: Recovery): Promise<Round> 
 
 async function runRound(recovery: Recovery): Promise<Round> {
   const round = Promise.withResolvers<Round>();
-  await withScenario(SCENARIOS[recovery.scenario], await Lab.open(), async (session: LabSession) => {
+  const lab = await Lab.open('plain', { runsUserData: true });
+  await withScenario(SCENARIOS[recovery.scenario], lab, async (session: LabSession) => {
     const stopEcho = await serve(namespacePath('internet'), 'echo.ts', OUTSIDER, ECHO_PORT);
-    round.resolve(await measure(session, recovery).finally(stopEcho));
+    const registry = await startRegistry({ host: OPERATOR });
+    round.resolve(await measure(session, recovery, registry.url).finally(stopEcho).finally(registry.close));
   });
   return round.promise;
 }

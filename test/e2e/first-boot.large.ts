@@ -1,16 +1,33 @@
 /**
  * The README's smallest machine at its first boot: 512 MB without swap or Docker. sshd answers before Debian's
- * cloud-init has written the package sources, and another apt then holds the lock.
+ * cloud-init has written the package sources, and another apt then holds the lock. A third server has the user data of
+ * `belt create`, and prepares itself.
  */
 import { writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { preparationCommand } from '../../src/bootstrap/preparation.ts';
+import { mergeCloudInit } from '../../src/provision/cloud-init.ts';
+import { createInjectedKey } from '../../src/provision/injected-key.ts';
 import { HOST, serve } from '../lab/namespaces.ts';
 import { ensureFirstBootDisk, PROXY_PORT } from '../vm/stock/images.ts';
 import { StockSite } from '../vm/stock/site.ts';
+import { startRegistry } from './npm-registry.ts';
 import { asOneSession } from './one-session.ts';
 import { writeWebContext } from './stack-images.ts';
 import { skipReason } from './stage.ts';
+
+/** The user's commands end only when belt is waiting for them, and note whether Docker came first. */
+const ownCloudInit = (proxy) => `#cloud-config
+locale: false
+preserve_hostname: true
+apt:
+  preserve_sources_list: false
+  http_proxy: ${proxy}
+  sources_list: deb http://deb.debian.org/debian trixie main
+runcmd:
+  - until pgrep -fx 'sleep 0.1'; do sleep 0.3; done; command -v dockerd >/srv/engine-before-runcmd; true
+`;
 
 describe.skipIf(skipReason !== null)('the first boot with 512 MB', { timeout: 1_800_000 }, () => {
   const site = new StockSite();
@@ -62,5 +79,33 @@ describe.skipIf(skipReason !== null)('the first boot with 512 MB', { timeout: 1_
       console.log(`vps${at}:\n${memory}`);
       expect(memory).toMatch(/SwapTotal: +0 kB\noom_kill 0$/);
     }
+  });
+
+  test("with belt's user data, installs Docker and Node.js by itself after the user's commands", async () => {
+    const { servers } = site;
+    const { operator } = servers.network;
+    const registry = await startRegistry({ host: operator });
+    onTestFinished(() => registry.close());
+
+    const engine = { kind: 'docker', version: '', installUrl: '', config: { labels: ['from=boot'] } };
+    const { userData } = createInjectedKey([], preparationCommand({ engine, registry: `${registry.url}/` }));
+    const files = {
+      '/var/lib/cloud/seed/nocloud/user-data': mergeCloudInit(
+        userData,
+        ownCloudInit(`http://${operator}:${PROXY_PORT}`),
+        'own',
+      ),
+      '/etc/systemd/system/cloud-config.service.d/races.conf': '',
+    };
+    await servers.start(2, { memoryMb: 512, image: await ensureFirstBootDisk(), files });
+    await site.run(`belt swarm add admin@${servers.addressOf(2)} --yes`);
+
+    const logs = await servers.run(2, 'cd /run/belt-preparation; cat steps.log runtime.log');
+    expect(logs).toMatch(/done kernel.*done engine-config.*done engine\n.*done runtime/s);
+    expect(registry.downloads).toBe(1);
+    expect(await servers.run(2, 'cat /srv/engine-before-runcmd; cloud-init status || true')).toBe('status: done');
+    expect(await servers.run(2, 'docker info -f {{.Swarm.LocalNodeState}}; grep oom_kill /proc/vmstat')).toBe(
+      'active\noom_kill 0',
+    );
   });
 });

@@ -114,6 +114,7 @@ function hostOf(subscription: Subscription, machine: Resource): Host {
       user: text(at(login, 'adminUsername')),
       authorizedKeys: keys.map(({ keyData }) => keyData),
       hostKey: hostKeyOf(Buffer.from(text(at(login, 'customData')), 'base64').toString('utf8')),
+      userData: Buffer.from(text(at(login, 'customData')), 'base64').toString('utf8'),
     },
   };
 }

@@ -79,6 +79,7 @@ export class DigitalOceanCloud implements Cloud {
           .map((key) => key.public_key),
         snapshot: /^\d+$/.exec(droplet.image)?.[0],
         hostKey: hostKeyOf(droplet.userData ?? ''),
+        userData: droplet.userData ?? undefined,
       },
     }));
   }

@@ -116,5 +116,6 @@ function firstBoot(region: Region, { key, userData }: Instance): FirstBoot {
     user: 'admin',
     authorizedKeys: [...own, ...authorizedKeysOf(text)].map((line) => line.trim()),
     hostKey: hostKeyOf(text),
+    userData: text,
   };
 }

@@ -65,12 +65,15 @@ export class Lab {
 
   /**
    * Opens an empty lab after removing the leftovers of an earlier one. Throws if another lab is running. `machines`
-   * defaults to containers with Docker Engine; `plain` selects stock cloud images.
+   * defaults to containers with Docker Engine; `plain` selects stock cloud images, which run their user data if asked.
    */
-  static async open(machines?: MachineBackend | 'plain'): Promise<Lab> {
+  static async open(machines?: MachineBackend | 'plain', { runsUserData = false } = {}): Promise<Lab> {
     claim();
     await clearLab();
-    const backend = machines === undefined || machines === 'plain' ? await containers(machines === 'plain') : machines;
+    const backend =
+      machines === undefined || machines === 'plain'
+        ? await containers(machines === 'plain', { runsUserData })
+        : machines;
     const lab = new Lab(backend);
     await lab.fabric.open();
     lab.#schedulePoll();
@@ -229,10 +232,10 @@ export class Lab {
   }
 }
 
-async function containers(isPlain: boolean): Promise<Machines> {
+async function containers(isPlain: boolean, options: { readonly runsUserData: boolean }): Promise<Machines> {
   const docker = connect(OPTIONS);
   const image = await labImage(docker, OPTIONS, isPlain, AbortSignal.timeout(600_000));
-  return new Machines(docker, image, await hostFacts(docker));
+  return new Machines(docker, image, await hostFacts(docker), options);
 }
 
 /** Builds the image with the engine and the web server if it is missing. */

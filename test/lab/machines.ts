@@ -3,6 +3,7 @@ import type Docker from 'dockerode';
 
 import { hasStatus } from '../../drivers/docker/engine-errors.ts';
 import { containerSpec, type HostFacts, TYPES } from '../../drivers/docker/machine.ts';
+import { translateUserData } from '../../drivers/docker/user-data.ts';
 import type { MachineBackend } from './lab.ts';
 import { type Namespace, processNamespace } from './namespaces.ts';
 import { nameservers } from './rules.ts';
@@ -15,6 +16,7 @@ export interface FirstBoot {
   readonly authorizedKeys: readonly string[];
   /** The private host key from user data, or null if the machine generates one. */
   readonly hostKey: string | null;
+  readonly userData?: string;
   /** The ID of the snapshot that the disk is copied from. */
   readonly snapshot?: string | undefined;
 }
@@ -28,6 +30,12 @@ const SNAPSHOTS = 'belt-lab-snapshot';
 const NEW_INSTANCE = `[ -e "/etc/lab-instance-$0" ] || { rm /etc/lab-machine; touch "/etc/lab-instance-$0"; }
 exec /usr/local/sbin/lab-boot`;
 
+/** The lab connects a machine after it has started. Like cloud-init, the user data waits for the network. */
+function bootWith(userData: string, instance: string): string[] {
+  const start = 'until ip route | grep -q ^default; do sleep 0.05; done; sh -c "$0" && exec /usr/local/sbin/lab-boot';
+  return ['/bin/sh', '-c', start, translateUserData(userData, instance).script];
+}
+
 /** Seconds that a clean stop may take before the power is cut. */
 const STOP_SECONDS = 20;
 
@@ -37,8 +45,11 @@ export class Machines implements MachineBackend {
   readonly #docker: Docker;
   readonly #image: string;
   readonly #facts: HostFacts;
+  readonly #runsUserData: boolean;
 
-  constructor(docker: Docker, image: string, facts: HostFacts) {
+  /** Without `runsUserData`, machines only get the keys in it. */
+  constructor(docker: Docker, image: string, facts: HostFacts, { runsUserData = false } = {}) {
+    this.#runsUserData = runsUserData;
     this.#docker = docker;
     this.#image = image;
     this.disks = new LabDisks(image);
@@ -49,7 +60,7 @@ export class Machines implements MachineBackend {
   async create(
     machine: string,
     hostname: string,
-    { user, authorizedKeys, hostKey, snapshot }: FirstBoot,
+    { user, authorizedKeys, hostKey, snapshot, userData }: FirstBoot,
   ): Promise<Namespace> {
     const order = {
       cluster: 'lab',
@@ -73,7 +84,7 @@ export class Machines implements MachineBackend {
       ...spec,
       name: name(machine),
       Hostname: hostname,
-      Cmd: ['/usr/local/sbin/lab-boot'],
+      Cmd: this.#runsUserData && userData ? bootWith(userData, machine) : ['/usr/local/sbin/lab-boot'],
       ...(snapshot && { Image: `${SNAPSHOTS}:${snapshot}`, Cmd: ['/bin/sh', '-c', NEW_INSTANCE, machine] }),
       Env: ['container=docker', `LOGIN=${user}`, `LOGINS=${authorizedKeys.join('\n')}`, `HOST_KEY=${hostKey ?? ''}`],
       Labels: { [LABEL]: machine },

@@ -83,11 +83,21 @@ export class StockServers implements Machines {
     await this.network.open();
   }
 
-  /** Creates the server, or powers it on with its existing disk. Resolves when it has booted. */
-  async start(at: number, { memoryMb = MEMORY_MB, image = this.#disk } = {}): Promise<void> {
+  /**
+   * Creates the server, or powers it on with its existing disk. Resolves when it has booted. `files` replaces files on
+   * the disk first, by their paths.
+   */
+  async start(at: number, { memoryMb = MEMORY_MB, image = this.#disk, files = {} } = {}): Promise<void> {
     const tap = await this.network.attach(at);
     const disk = path.join(this.#folder, `disk${at}`);
     if (!existsSync(disk)) await run(HOST, `cp --sparse=always ${image.disk} ${disk}`);
+    for (const [file, text] of Object.entries(files)) {
+      writeFileSync(`${disk}.file`, text);
+      await run(
+        HOST,
+        `printf 'cd ${path.dirname(file)}\\nrm %s\\nwrite ${disk}.file %s\\n' ${path.basename(file)} ${path.basename(file)} | debugfs -w -f - ${disk}`,
+      );
+    }
 
     const addresses = this.network.addressesOf(at);
     const settings = {
