@@ -11,6 +11,7 @@ import { operatorAddress } from '../planning/network/reach.ts';
 import { Grants } from '../planning/steps/grants.ts';
 import { monotonicMs } from '../concurrency/clock.ts';
 import { runAll } from '../concurrency/run-all.ts';
+import { together } from '../concurrency/together.ts';
 import { agentBundle } from '../swarm-agent/bundle.ts';
 import { bootstrapMachine, type Bootstrapped, type MachineJob } from './bootstrap-machine.ts';
 import type { Remote } from './conversation.ts';
@@ -58,6 +59,8 @@ const ACTIVITIES: ReadonlyMap<string, string> = new Map(
 export interface MachineConnection {
   stream(command: string): Promise<Remote>;
   close(): Promise<void>;
+  /** Set if the machine's temporary host key is being replaced over this connection. */
+  readonly pinned?: Promise<void> | undefined;
 }
 
 export interface BootstrapOrder {
@@ -82,7 +85,7 @@ export interface BootstrapOrder {
   /** Give hosts that belt did not make their machines' names too (`rename_hosts`). */
   readonly renameHosts?: boolean | undefined;
   /** Who our side holds a machine to be. */
-  readonly standingOf: (machine: Machine) => RecordedIdentity;
+  readonly standingOf: (machine: Machine) => RecordedIdentity | Promise<RecordedIdentity>;
   /** An identity of another machine or cluster that lies on these machines goes. */
   readonly anew?: boolean | undefined;
   /** Must allow the erasure of each identity that only `anew` removes. Default: none is allowed. */
@@ -147,24 +150,34 @@ async function withReconnects(
 ): Promise<Bootstrapped> {
   let firstLoss: unknown;
   for (let reconnects = 0; ; reconnects += 1) {
-    let hasConnected = false;
+    const connections: MachineConnection[] = [];
     const connect: BootstrapOrder['connect'] = async (machine, signal) => {
       const connection = await order.connect(machine, signal);
-      hasConnected = true;
+      connections.push(connection);
       return connection;
     };
 
     try {
-      return await attempt({ ...order, connect });
+      return await withPinnedKey(attempt({ ...order, connect }), connections);
     } catch (error) {
       if (!isBeltError(error, 'unreachable') || order.signal.aborted) throw error;
       firstLoss ??= error;
-      if (!hasConnected || reconnects === RECONNECTS) throw firstLoss;
+      if (connections.length === 0 || reconnects === RECONNECTS) throw firstLoss;
     }
 
     order.report?.({ note: `${name}: lost the connection, reconnecting` });
     seeds.expect(datacenter);
   }
+}
+
+/** A bootstrap has only ended when the machine's own host key is pinned, which happens beside it. */
+async function withPinnedKey(
+  bootstrap: Promise<Bootstrapped>,
+  connections: readonly MachineConnection[],
+): Promise<Bootstrapped> {
+  await bootstrap.catch(() => undefined);
+  for (const { pinned } of connections) await together(bootstrap, pinned);
+  return bootstrap;
 }
 
 async function one(
@@ -239,17 +252,24 @@ async function openStream(
   command: string,
 ): Promise<Remote> {
   const connection = await connect(machine, signal);
+  const closeConnection = async (): Promise<void> => {
+    await connection.pinned?.catch(() => undefined);
+    await connection.close();
+  };
   try {
     const openedAt = monotonicMs();
     const { stdin, stdout, stderr, exit, close } = await connection.stream(command);
     const extraChannels = monotonicMs() - openedAt >= DISTANT_MS ? connection : undefined;
     const closeBoth = (): void => {
       close();
-      void connection.close();
+      void closeConnection();
     };
     return { stdin, stdout, stderr, exit, extraChannels, close: closeBoth };
   } catch (error) {
-    await connection.close();
+    await closeConnection();
+    // A server that allows one session for each login requires a second login, which may meet the new key too early.
+    if (connection.pinned !== undefined && isBeltError(error, 'host_key_changed'))
+      return openStream(machine, { connect, signal }, command);
     throw error;
   }
 }
@@ -304,7 +324,7 @@ async function wishes(order: BootstrapOrder): Promise<(machine: Machine, facts: 
       ...files,
       delivery: local ? 'link' : 'send',
       runtime: await runtimeFor(machine, facts, order, local),
-      standing: order.standingOf(machine),
+      standing: await order.standingOf(machine),
       mayRestart: order.restartEngine ?? false,
       forgets: null,
       renew: order.renew ?? false,

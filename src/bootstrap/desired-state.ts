@@ -32,6 +32,9 @@ export interface BootstrapCluster {
   readonly raft?: Readonly<Record<string, number>> | undefined;
 }
 
+/** Destinations that bypass `machine_proxy`: localhost and private networks. */
+export const DIRECT = 'localhost,127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,169.254.0.0/16';
+
 export interface EngineSpec {
   /** `none`: leave engines alone. */
   readonly kind: 'docker' | 'none';

@@ -6,8 +6,8 @@ import { tryProgram } from '../concurrency/subprocess.ts';
 import { assert } from '../errors.ts';
 import { renderShell } from '../files/template.ts';
 import { mayHoldCredential } from '../input/url-credentials.ts';
+import { DIRECT } from './desired-state.ts';
 import { runtimePackage } from './runtime-program.ts';
-import { DIRECT } from './steps/proxy.ts';
 
 /** The `bin/node` of each pinned package for Linux. package-lock.json has the checksums of the packages themselves. */
 const PROGRAMS: Readonly<Record<string, { readonly sha256: string; readonly size: number }>> = {

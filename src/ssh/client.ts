@@ -68,6 +68,8 @@ export interface SshConnection extends AsyncDisposable {
   stream(command: string | null, options?: StreamOptions): Promise<SshStream>;
   /** A connection from the machine to an address that it reaches. Throws `unreachable`. */
   forward(host: string, port: number): Promise<Duplex>;
+  /** Tells a shared login that the server has generated this host key over it. Who pins that key may use the login. */
+  noteNewHostKey?(openssh: string): void;
   /** Resolves when the connection is gone, on whichever side. Never rejects. */
   readonly closed: Promise<void>;
   /** Ends the connection; running commands of it fail with `unreachable`. */

@@ -11,6 +11,9 @@ import { acquireLogin, type Login, type LoginRequest } from './logins.ts';
 /** A loaded server can take much longer to log a user in than to accept the TCP connection, ms. */
 export const LOGIN_MS = 45_000;
 
+/** A key that was learned over a login is only as trustworthy as that login, so a new login would prove nothing more. */
+const newHostKeys = new WeakMap<Login['client'], string>();
+
 interface Sharing extends Pick<LoginRequest, 'route' | 'endpoint'> {
   /** Opens the transport. Its time does not count against the login's. */
   readonly dial: () => Promise<Duplex>;
@@ -26,10 +29,12 @@ export async function connectShared(options: SshConnectOptions, sharing: Sharing
     await transport.catch(() => undefined);
     return logIn({ timeoutMs: LOGIN_MS, ...options, via: () => transport });
   };
-  const accepts = ({ credential, hostKey }: Login): boolean =>
+  const accepts = ({ client, credential, hostKey }: Login): boolean =>
     !options.forceLogin &&
     credential === publicKey &&
-    (options.hostKey === 'first-sight' || isPinned(options.hostKey.pinned, hostKey));
+    (options.hostKey === 'first-sight' ||
+      isPinned(options.hostKey.pinned, hostKey) ||
+      options.hostKey.pinned.some((key) => key === newHostKeys.get(client)));
 
   const shared = await acquireLogin({ route, endpoint, accepts, open });
   const connection = connectionOf(shared, machine);
@@ -73,6 +78,7 @@ export async function connectShared(options: SshConnectOptions, sharing: Sharing
       onEnd(closeChannel);
       return channel.once('close', () => ended.signal.removeEventListener('abort', closeChannel));
     },
+    noteNewHostKey: (key) => void (own === undefined && newHostKeys.set(shared.client, key)),
     closed: Promise.race([shared.closed, new Promise<void>((resolve) => onEnd(resolve))]),
     close,
     [Symbol.asyncDispose]: close,

@@ -15,6 +15,7 @@ import { recordDepartures } from './former-managers.ts';
 import { readInventoryFile } from '../state/inventory-file.ts';
 import { publishFacts } from './facts/publish.ts';
 import { shareStops } from './planned-stops.ts';
+import type { StateStore } from '../state/store.ts';
 
 /** The timeout of each call after an operation, which may have stopped the managers, ms. */
 const SHARE_MS = 3_000;
@@ -82,6 +83,13 @@ export function changeSharer(ws: Workspace, swarm: RecordClient | null): (only?:
     share(only).catch((error: unknown) => {
       if (!isBeltError(error) && !ws.signal.aborted) throw error;
     });
+}
+
+/** Shares the changes so far beside an operation's last checks, so that its end only has to compare. */
+export async function shareEarly(ws: Workspace, store: StateStore): Promise<void> {
+  await store.flush();
+  // Installing the controller requires the folder's lock, which the operation still holds.
+  await ws.choice.share?.(store.state.hasController === true ? 'machines' : undefined);
 }
 
 async function equipManagers(ws: Workspace): Promise<void> {

@@ -1,10 +1,10 @@
 /** Machines of the docker driver that prepare themselves at boot, when their settings change or a step fails. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
-import { skipReason } from './stage.ts';
+import { sh, skipReason } from './stage.ts';
 
 /** The first installation on the machine named `faulty` fails. */
 const CLOUD_INIT = `#cloud-config
@@ -45,6 +45,14 @@ describe.skipIf(skipReason !== null)('the preparation at boot', () => {
 
     expect(code, stderr).toBe(0);
     expect(stderr).toMatch(/preparation at boot failed on faulty.*engine: .*Pre-Invoke/);
+  });
+
+  test('the first login has replaced the temporary host key, and has also carried the CA', async () => {
+    const { body } = JSON.parse(readFileSync(`${user.folder}/.belt/preparation/state.json`, 'utf8'));
+    const log = await sh('docker', ['exec', user.container('faulty'), 'journalctl', '-q', '-u', 'ssh']);
+
+    expect(body.hostKeys.faulty).toMatchObject({ source: 'bootstrap', keys: [expect.any(String)] });
+    expect(log.stdout.match(/Accepted publickey/g)).toHaveLength(1);
   });
 
   test('does not run again at the next boot', async () => {

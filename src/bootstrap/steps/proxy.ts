@@ -2,11 +2,10 @@ import { hash } from 'node:crypto';
 
 import { assert } from '../../errors.ts';
 import { renderFile, renderShell } from '../../files/template.ts';
+import { DIRECT } from '../desired-state.ts';
 import type { BootstrapStep, Deed } from '../step.ts';
 
 const PATH = '/etc/systemd/system/docker.service.d/belt-proxy.conf';
-/** Destinations that bypass the proxy: localhost and private networks. */
-export const DIRECT = 'localhost,127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,169.254.0.0/16';
 
 /** Configures `machine_proxy` for packages, the engine and images on machines without direct internet access. */
 export const proxy: BootstrapStep = {

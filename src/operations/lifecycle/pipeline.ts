@@ -50,7 +50,7 @@ export interface BootWatch {
 
 interface Job extends Arrival {
   readonly mesh: boolean;
-  readonly order: () => Promise<Omit<BootstrapOrder, 'machines'>>;
+  readonly order: () => Omit<BootstrapOrder, 'machines'>;
 }
 
 export const bootstrapsOf = (batch: readonly Prepared[]): Outcome<Bootstrapped>[] =>
@@ -64,7 +64,7 @@ export class NodePipeline implements AsyncDisposable {
   readonly #steps = new Map<string, string>();
   readonly #queue: Job[] = [];
   readonly #running = new Set<Promise<void>>();
-  readonly #watchers: Promise<void>[] = [];
+  readonly #watchers: Promise<unknown>[] = [];
   readonly #booting = new Set<string>();
   readonly #pending = new Set<string>();
   readonly #finished = new Map<string, Prepared & { readonly at: number }>();
@@ -214,8 +214,11 @@ export class NodePipeline implements AsyncDisposable {
     this.#seeds.close();
   }
 
-  async #readOrder(mesh: boolean): ReturnType<Job['order']> {
-    const standingOf = await readRecordedIdentities(this.#access.swarm, false);
+  /** The managers are asked while the machines report their facts. */
+  #readOrder(mesh: boolean): ReturnType<Job['order']> {
+    const identities = readRecordedIdentities(this.#access.swarm, false);
+    this.#watchers.push(identities.catch(() => undefined));
+    const standingOf = async (name: string) => (await identities)(name);
     const base = bootstrapOrder(this.#access, standingOf, ({ note }) => note && this.report({ note }));
     return { ...base, cluster: { ...base.cluster, mesh }, seeds: this.#seeds, hosts: this.#hosts, steps: this.#steps };
   }
@@ -280,7 +283,7 @@ async function bootstrapOne(
 ): Promise<Outcome<Bootstrapped>> {
   const install = access.agents?.install ?? executeBootstrap;
   try {
-    const [outcome] = await install({ ...(await order()), machines: [machine], freesPorts: isManager });
+    const [outcome] = await install({ ...order(), machines: [machine], freesPorts: isManager });
     if (outcome?.ok === true) access.prepared?.set(machine.id, mesh);
     return outcome as Outcome<Bootstrapped>;
   } catch (error) {

@@ -1,4 +1,6 @@
 /** Forms a swarm with the managers of a topology, chosen by their machines' datacenters. */
+import { once } from 'es-toolkit/function';
+
 import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { needsOverlayMtu } from '../../planning/network/plan.ts';
 import { together } from '../../concurrency/together.ts';
@@ -37,6 +39,8 @@ import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
 import { admitWith, NO_INTENT } from '../lifecycle/admit.ts';
 import type { Report } from '../../machines/progress.ts';
+import { logInAhead } from '../../workspace/access/log-in-ahead.ts';
+import { shareEarly } from '../../workspace/shared-state.ts';
 
 export interface FormRequest {
   readonly topology: Topology;
@@ -69,6 +73,8 @@ interface Planned extends Preview {
  * `does_not_fit`, `refused`, `no_quorum` (lost swarm) or `config` (no network path).
  */
 export async function formSwarm(ws: Workspace, request: FormRequest): Promise<Outcome<Joined>[]> {
+  // Only some of many candidates become managers.
+  using _logins = logInAhead(ws, request.names.length <= LOGINS_AHEAD_MAX ? request.names : []);
   await ruleOutSwarm(ws, 'form');
   if (request.anew === true)
     await confirmReset(ws, request.names, async () => {
@@ -77,8 +83,8 @@ export async function formSwarm(ws: Workspace, request: FormRequest): Promise<Ou
         .managers;
     });
 
-  return withFormPlan(ws, request, {
-    async run({ ws: leased, access, planned: { steps, plan }, open, report }) {
+  return await withFormPlan(ws, request, {
+    async run({ ws: leased, access, planned: { steps, plan }, open, report, wrapUp }) {
       const { swarm } = access;
       const { bootstrap, init, join, end } = formWork(access, plan, {
         report,
@@ -90,7 +96,8 @@ export async function formSwarm(ws: Workspace, request: FormRequest): Promise<Ou
 
       const outcomes = await end();
       if (!hasEngines(access, plan.managers)) return outcomes;
-      return confirmEngines(leased, access, outcomes, { report, hasManagers: true });
+      const confirming = confirmEngines(leased, access, outcomes, { report, hasManagers: true });
+      return (await together(confirming, wrapUp()))[0];
     },
     joined: () => request.names,
   });
@@ -133,6 +140,8 @@ export async function formInRound(ws: Workspace, request: FormRequest, round: Fo
   });
 }
 
+const LOGINS_AHEAD_MAX = 10;
+
 const BEFORE_JOURNAL = ['leave', 'open', 'bootstrap', 'init'] as const;
 
 interface Forming {
@@ -142,6 +151,8 @@ interface Forming {
   /** Applies the firewall rules. */
   readonly open: () => Promise<void>;
   readonly report: Report;
+  /** Shares the new swarm's records and reports known engine bugs now, instead of afterwards. */
+  readonly wrapUp: () => Promise<unknown>;
 }
 
 interface FormRunner {
@@ -164,13 +175,14 @@ function withFormPlan(origin: Workspace, request: FormRequest, runner: FormRunne
       for (const text of networkAdvice(network, plan.managers)) ws.tell('network_kind', text);
 
     const open = async (): Promise<void> => void (await applyRules(ws, store, network));
+    const warn = once(() => warnAfterJoin(ws, swarm, runner.joined(Object.keys(store.state.machines))));
+    const wrapUp = (): Promise<unknown> => together(warn(), shareEarly(ws, store));
     const formed = await ws.during('form', 'forming the swarm', plan.managers.length, (report) =>
-      runner.run({ ws, access, planned, open, report }),
+      runner.run({ ws, access, planned, open, report, wrapUp }),
     );
 
-    const machines = Object.keys(store.state.machines);
-    await warnAboutSmallManagers(ws, swarm, machines.length);
-    if (hasEngines(access, plan.managers)) await warnAfterJoin(ws, swarm, runner.joined(machines));
+    await warnAboutSmallManagers(ws, swarm, Object.keys(store.state.machines).length);
+    if (hasEngines(access, plan.managers)) await warn();
     return formed;
   };
 

@@ -38,6 +38,8 @@ import { warnOfFullGroups } from './full-groups.ts';
 import { isAgentDown, isAgentUnknown } from '../../planning/nodes/liveness.ts';
 import { Admission, type AdmitRequest, type NodeIntent, readIntent } from '../lifecycle/admit.ts';
 import { afterNodesChanged } from '../lifecycle/nodes-changed.ts';
+import { logInAhead } from '../../workspace/access/log-in-ahead.ts';
+import { shareEarly } from '../../workspace/shared-state.ts';
 
 export interface JoinSwarmRequest {
   /** The manager to join through. If it is unreachable, the other managers are tried. */
@@ -97,7 +99,10 @@ export function joinSwarm(ws: Workspace, request: JoinSwarmRequest): Promise<Out
     return await join(leased, request);
   };
   const onAcquired = addsManagers ? undefined : (held: Workspace) => readAhead(held, LEASED_READS);
-  const action = () => withLease(ws, joinLeased, { onAcquired });
+  const action = async (): Promise<Outcome<Joined>[]> => {
+    using _logins = logInAhead(ws, request.names);
+    return await withLease(ws, joinLeased, { onAcquired });
+  };
   return withHooks(ws, joinHookTargets(ws, request.names), action, (outcomes) => outcomeError(outcomes, 'joined'));
 }
 
@@ -132,7 +137,10 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       if (joiningManagers === undefined) await warnAfterJoin(ws, swarm, request.names);
       await warnOfJoinerConflicts(ws, swarm, machines);
     };
-    if (hasEngines(access, machines)) [joined] = await together(confirmJoined(ws, access, joined, role), warn());
+    if (hasEngines(access, machines)) {
+      const sharing = round === undefined && role === 'worker' ? shareEarly(ws, store) : null;
+      [joined] = await together(confirmJoined(ws, access, joined, role), together(warn(), sharing));
+    }
     if (round === undefined && !ws.signal.aborted && joined.some(({ ok }) => ok))
       await afterNodesChanged(ws, swarm, store);
     return joined;

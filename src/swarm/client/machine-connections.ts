@@ -149,6 +149,8 @@ function requireNotReplaced(machine: Machine, recorded: Machine | undefined): vo
 
 export class MachineConnections {
   readonly #options: ConnectionsOptions;
+  /** The replacements of temporary host keys, by machine. */
+  readonly #replacing = new Map<string, Promise<void>>();
   #key: SshPrivateKey | undefined;
   #successors: Promise<void> | undefined;
   #newerAt: MachineLogin['newerAt'] | undefined;
@@ -161,13 +163,30 @@ export class MachineConnections {
    * Opens a connection and pins a key seen for the first time. Throws `unreachable`, `ssh_auth`, `host_key_changed`,
    * `interrupted`, `state_damaged`.
    */
-  async connect(
+  async connect(machine: Machine, signal: AbortSignal, budgetMs?: number): Promise<SshConnection> {
+    const { connection, pinned } = await this.connectAtOnce(machine, signal, budgetMs);
+    try {
+      await pinned;
+      return connection;
+    } catch (error) {
+      await connection.close();
+      throw error;
+    }
+  }
+
+  /**
+   * Like {@link connect}, but returns while a temporary host key is still being replaced, which takes four round trips.
+   * The caller must await `pinned` before it closes the connection.
+   */
+  async connectAtOnce(
     machine: Machine,
     signal: AbortSignal,
     budgetMs: number = machine.driver === 'local' ? BUDGET_MS.local : BUDGET_MS.other,
-  ): Promise<SshConnection> {
+  ): Promise<{ readonly connection: SshConnection; readonly pinned?: Promise<void> }> {
     const { keyFile, readKey, inventory, pin, now, logIn, onFirstSight, onRetry } = this.#options;
     this.#key ??= readKey();
+    // The pinned keys are about to change.
+    await this.#replacing.get(machine.name)?.catch(() => undefined);
     const { machines, hostKeys } = inventory();
     requireNotReplaced(machine, machines[machine.name]);
     this.#newerAt ??= newerAtAddress(Object.values(machines));
@@ -204,21 +223,25 @@ export class MachineConnections {
         pinnedAt: new Date(now()).toISOString(),
       });
     }
-    if (known?.source === 'injected' && this.#options.keepsInjectedKey !== true) {
-      try {
-        await takeOwnKey({
-          machine,
-          connection,
-          signal,
-          injected: known.keys,
-          pin: (record) => pin(machine.name, record),
-          now,
-        });
-      } catch (error) {
-        await connection.close();
-        throw error;
-      }
-    }
-    return connection;
+    const replacesKey = known?.source === 'injected' && this.#options.keepsInjectedKey !== true;
+    if (!replacesKey) return { connection };
+
+    const pinned = this.#replaceKey(machine, connection, known.keys, signal);
+    this.#replacing.set(machine.name, pinned);
+    pinned.catch(() => undefined);
+    return { connection, pinned };
+  }
+
+  #replaceKey(
+    machine: Machine,
+    connection: SshConnection,
+    injected: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const pin = (record: HostKeyRecord): Promise<void> => {
+      if (record.keys[0] !== undefined) connection.noteNewHostKey?.(record.keys[0]);
+      return this.#options.pin(machine.name, record);
+    };
+    return takeOwnKey({ machine, connection, signal, injected, pin, now: this.#options.now });
   }
 }

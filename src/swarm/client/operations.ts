@@ -46,7 +46,7 @@ export async function bootstrapAll(
 /** The part of a bootstrap order that is the same for all machines. */
 export function bootstrapOrder(
   access: SwarmAccess,
-  standings: (machine: string) => RecordedIdentity,
+  standings: (machine: string) => RecordedIdentity | Promise<RecordedIdentity>,
   report: Report,
 ): Omit<BootstrapOrder, 'machines'> {
   const { connections, cluster, authority, roots, signal, now, limit, engineOf, renameHosts } = access;
@@ -61,7 +61,10 @@ export function bootstrapOrder(
     signal,
     now,
     limit,
-    connect: (machine) => connections.connect(machine, signal),
+    connect: async (machine) => {
+      const { connection, pinned } = await connections.connectAtOnce(machine, signal);
+      return { stream: (command) => connection.stream(command), close: () => connection.close(), pinned };
+    },
     hostOf: (name) => hostOf(access, name),
     report,
   };

@@ -67,7 +67,9 @@ async function awaitOwnEvent(
   { machine, nodeId }: Pick<DockerManager, 'machine' | 'nodeId'>,
   signal: AbortSignal,
 ): Promise<void> {
-  const socket = await swarm.connect(machine, 'engine', signal);
+  // The handshake overlaps the write.
+  const connecting = swarm.connect(machine, 'engine', signal);
+  connecting.catch(() => undefined);
   const done = new AbortController();
   let repeating: Promise<void> | undefined;
   try {
@@ -77,7 +79,11 @@ async function awaitOwnEvent(
 
     // An event has the time that the leader stored with the write. `since=1` includes the events that have passed.
     const filters = encodeURIComponent(JSON.stringify({ type: ['node'], node: [nodeId] }));
-    const events = await requestOn(socket, { method: 'GET', path: `/events?since=1&filters=${filters}`, signal });
+    const events = await requestOn(await connecting, {
+      method: 'GET',
+      path: `/events?since=1&filters=${filters}`,
+      signal,
+    });
     for await (const line of readLines(events, EVENT_BYTES_MAX)) {
       const event = v.safeParse(NodeEvent, line);
       if (event.success && Math.round(event.output.timeNano / 1e6) >= writtenAt) return;
@@ -85,7 +91,7 @@ async function awaitOwnEvent(
     throw new Error('Docker ended its event stream');
   } finally {
     done.abort();
-    socket.destroy();
+    (await connecting.catch(() => undefined))?.destroy();
     await repeating;
   }
 }

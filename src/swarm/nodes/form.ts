@@ -11,7 +11,7 @@ import type { Report } from '../../machines/progress.ts';
 import type { Action } from '../../planning/steps/step.ts';
 import type { Admit, Joined } from './join.ts';
 import { needBootstrapped, unprepared } from '../client/operations.ts';
-import { type AuthorityInstaller, handOverAuthority } from '../client/install-authority.ts';
+import { AuthorityInstaller, handOverAuthority } from '../client/install-authority.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import { chooseBlocks, type Blocks } from '../network/subnets.ts';
 import type { FormPlan } from '../../planning/swarm/form-plan.ts';
@@ -54,7 +54,10 @@ export function formWork(
     isThere(true);
   };
   const init = async (): Promise<void> => {
-    const { already } = await initSwarm(access, first, report, { installer });
+    // The login and the handshakes overlap the first manager's check.
+    await using own = installer === undefined ? new AuthorityInstaller(access, first) : undefined;
+    swarm.connectAhead(managers.map(({ name }) => name));
+    const { already } = await initSwarm(access, first, report, { installer: installer ?? own });
     isThere(already);
     swarm.connectAhead(managers.map(({ name }) => name));
   };

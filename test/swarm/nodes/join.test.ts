@@ -33,7 +33,7 @@ function fleet(failedCalls: number, listed: readonly string[] = []) {
   };
   const access = {
     swarm,
-    connections: { connect: ({ name }: Machine) => Promise.reject(unreachable(name)) },
+    connections: { connectAtOnce: ({ name }: Machine) => Promise.reject(unreachable(name)) },
     cluster: { id: 'c'.repeat(32), name: 'site' },
     authority: {},
     roots: '',
