@@ -116,7 +116,7 @@ function runtimeStep({ engine: { proxy }, registry, runtimeOf = pinnedRuntime }:
 
 function engineSteps(spec: EngineSpec): string {
   return shellCase(
-    '$(ID= VERSION_ID= && . "$R/etc/os-release" && echo "$ID:${VERSION_ID%%.*}")',
+    '$(ID= VERSION_ID= && . "$R/etc/os-release" && echo "$ID:$VERSION_ID" | cut -d. -f1)',
     SYSTEMS.map((system) => [system.pattern, engineStepsOn(bareHost(system), spec)]),
   );
 }
