@@ -235,7 +235,7 @@ function firewallText(firewall: 'ufw' | 'firewalld', { asRoot, cluster }: Desire
   if (isMesh) return `${firewall} is active. To open the ports that nodes require, run: ${command}`;
 
   const dockers = `${SWARM_PORT}/tcp, ${GOSSIP_PORT}/tcp, ${GOSSIP_PORT}/udp, ${DATA_PATH_PORT}/udp and ESP`;
-  return `${firewall} is active. Open ${dockers} to the other nodes only. To open belt's ports, run: ${command}`;
+  return `${firewall} is active. Open ${dockers} to the nodes' network, or to everyone once belt network secure has restricted them. To open belt's ports, run: ${command}`;
 }
 
 /** Summarizes the host for a dry run: operating system, engine or package manager, proxy and free disk space. */

@@ -103,6 +103,7 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'network  Show addresses and firewall rules, or test connectivity': network('command'),
     'network apply  Update firewall rules and node addresses': network('apply'),
     'network migrate KIND  Move a running swarm to the mesh or to private addresses': network('migrate'),
+    "network secure  Close Docker's ports on your servers, and encrypt public traffic": network('secure'),
     'network rotate [RANGE…]  Rotate the WireGuard keys of the mesh': network('rotate'),
     'domain ls  Check the URLs of services, with their DNS and certificates': () => import('./commands/domain-ls.ts'),
     'domain renew NAME  Renew the certificate of a domain now': () => import('./commands/domain-renew.ts'),

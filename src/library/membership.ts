@@ -11,6 +11,7 @@ import { libraryFunction, listOf, previewFunction } from './call.ts';
 import type { Preview } from './preview.ts';
 import { ANY_NAMES, type Checked, requiredRequest, TEXT } from './request.ts';
 import type { Names, Workplace } from './workplace.ts';
+import { joinSecurely } from '../operations/upgrade/secure-network.ts';
 
 export interface FormRequest {
   /** Such as `5/3`: five managers in three datacenters. */
@@ -40,7 +41,8 @@ const FORM = { topology: TEXT, names: ANY_NAMES, drain: v.optional(v.boolean()) 
 const JOIN = { by: TEXT, names: ANY_NAMES, role: v.optional(v.picklist(['manager', 'worker']), 'worker') };
 
 function runForm(ws: Workspace, { topology, names, drain }: Checked<typeof FORM>): Promise<Outcome<Joined>[]> {
-  return form(ws, { topology: parseTopology(topology), names: expandRanges(listOf(names)), drain });
+  const request = { topology: parseTopology(topology), names: expandRanges(listOf(names)), drain };
+  return joinSecurely(ws, request.names, (secured) => form(secured, request));
 }
 
 /**
@@ -61,7 +63,8 @@ export const previewForm: (place: Workplace, request: FormRequest) => Promise<Pr
 );
 
 function runJoin(ws: Workspace, { by, names, role }: Checked<typeof JOIN>): Promise<Outcome<Joined>[]> {
-  return join(ws, { by, names: expandRanges(listOf(names)), role });
+  const request = { by, names: expandRanges(listOf(names)), role };
+  return joinSecurely(ws, request.names, (secured) => join(secured, request));
 }
 
 /** Joins machines through the manager `by`. Returns one outcome per machine. Rejects if any machine fails. */

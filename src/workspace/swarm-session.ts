@@ -4,8 +4,8 @@ import { type BeltError, isBeltError } from '../errors.ts';
 import type { ClusterFiles, OpenCluster } from '../state/cluster.ts';
 import type { Settings } from '../config/settings.ts';
 import type { ClusterState } from '../state/state.ts';
-import { chooseKind, type KindChoice } from '../planning/network/kind.ts';
-import { peersOf, placeOf } from '../planning/network/place.ts';
+import { chooseKind, type KindChoice, placedMachine } from '../planning/network/kind.ts';
+import { peersOf } from '../planning/network/place.ts';
 import type { Machine } from '../machines/machine.ts';
 import { raftLimits } from '../swarm-agent/identity/config.ts';
 import { type AgentCache, agentCacheIn } from '../swarm/client/agent-cache.ts';
@@ -238,17 +238,14 @@ function tellOfBooting(ctx: WorkspaceView): (error: BeltError, budgetMs: number)
 
 /** How the engines meet: as the swarm was made, else as it would be made of these machines. */
 export function networkKind(
-  { network, peerings }: Pick<NetworkSettings, 'network' | 'peerings'>,
+  { network, peerings, selectors }: NetworkSettings,
   files: ClusterFiles,
   machines: readonly Machine[],
   engine: EngineSpec,
 ): KindChoice {
   const made = agentCache(files).network;
   if (made !== null) return { kind: made, why: 'the swarm was created with it' };
-  const places = machines.map((machine) => ({
-    ...placeOf(machine, 'machine', engineOf(machine, engine).kind === 'docker'),
-    datacenter: machine.datacenter,
-  }));
+  const places = machines.map((one) => placedMachine(one, engineOf(one, engine).kind === 'docker', selectors));
   return chooseKind(network, places, peerings);
 }
 

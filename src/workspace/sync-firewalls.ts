@@ -41,9 +41,23 @@ export async function rememberRules(ws: Workspace): Promise<void> {
   if (!isBeltError(stored)) await ws.change(({ store }) => recordRules(store, stored.plan));
 }
 
-/** What {@link syncFirewalls} would change, except in the providers and regions that are `unavailable`. */
-export async function compareFirewalls(ws: WorkspaceView, unavailable: readonly string[] = []): Promise<RuleChange[]> {
-  if (!hasFirewalls(ws)) return [];
+/** A provider or region whose rules are unknown. */
+export interface UnreadFirewall {
+  readonly place: string;
+  readonly why: string;
+}
+
+interface FirewallComparison {
+  readonly changes: readonly RuleChange[];
+  readonly unread: readonly UnreadFirewall[];
+}
+
+/** What {@link syncFirewalls} would change. The providers and regions that are `unavailable` are not asked. */
+export async function compareFirewalls(
+  ws: WorkspaceView,
+  unavailable: readonly string[] = [],
+): Promise<FirewallComparison> {
+  if (!hasFirewalls(ws)) return { changes: [], unread: [] };
 
   const { state, tag } = ws.cluster();
   const planned = await planCluster(ws, state);
@@ -51,19 +65,24 @@ export async function compareFirewalls(ws: WorkspaceView, unavailable: readonly 
   const open = new Set(await readOpenNodes(ws, state));
 
   const changes: RuleChange[] = [];
+  const unread: UnreadFirewall[] = [];
   for (const [driver, client] of planned.firewalls)
     for (const [region, places] of byRegion(client, placesFor(driver, planned, open))) {
-      if (unavailable.includes(driver) || unavailable.includes(scopeOf({ driver, region }))) continue;
+      const place = scopeOf({ driver, region });
+      if (unavailable.includes(driver) || unavailable.includes(place)) {
+        unread.push({ place, why: 'it is unavailable' });
+        continue;
+      }
 
       const compare = (signal: AbortSignal): Promise<RuleChange[]> => client.compare(tag, places, recorded, signal);
       const found = await queryProvider(ws, driver, compare, { region }).catch(failureIn);
       if (!isBeltError(found)) changes.push(...found);
       // A failing region may answer with any error, and must not keep the others from changing.
       else if (found.code === 'driver_unavailable' || (region !== null && found.code.startsWith('driver')))
-        ws.tell('driver_silent', `Failed to read the firewall: ${found.message}`);
+        unread.push({ place, why: found.message });
       else throw found;
     }
-  return changes;
+  return { changes, unread };
 }
 
 /** Asks first if the change would lock this computer out. */
@@ -77,7 +96,7 @@ export async function confirmFirewallChanges(ws: Workspace, changes: readonly Ru
 }
 
 /** Applies the rules for the machines that the clouds list now. Throws `config` if a cloud would reject them. */
-export function syncFirewalls(ws: Workspace): Promise<RuleChange[]> {
+export function syncFirewalls(ws: Workspace, { toleratesOutages = false } = {}): Promise<RuleChange[]> {
   return ws.change(async ({ store }) => {
     const { machines, strangers } = await currentFleet(ws, ws.cluster(store));
     const known = machines.filter((machine) => machine.status !== 'unknown' && !strangers.includes(machine));
@@ -88,6 +107,6 @@ export function syncFirewalls(ws: Workspace): Promise<RuleChange[]> {
     const planned = await planCluster(ws, store.state);
     const overLimit = planned.plan.refusals.filter(({ code }) => code === 'rule_limit');
     refusePlan({ ...planned.plan, refusals: overLimit });
-    return applyRules(ws, store, planned);
+    return applyRules(ws, store, planned, { isRecovery: toleratesOutages });
   });
 }

@@ -40,6 +40,9 @@ fact outbound "$(source_to 198.51.100.1)"
 fact addresses "$(ip -o address show scope global 2>/dev/null | sed -n 's/.* inet6\{0,1\} \([0-9a-f.:]*\).*/\1/p' | tr '\n' ' ')"
 if grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then fact firewall ufw
 elif systemctl is-active -q firewalld 2>/dev/null; then fact firewall firewalld; fi
+if [ -z "$r" ] && { sh /etc/belt-firewall/apply.sh check || nft list table inet belt | grep -q 'dport.* drop'; } 2>/dev/null; then
+  fact restricted yes
+fi
 if [ -n "$rules" ]; then
   fact iptables "$(iptables -w 5 -S 2>/dev/null | tr '\n' '\t')"
   fact ip6tables "$(ip6tables -w 5 -S 2>/dev/null | tr '\n' '\t')"

@@ -1,5 +1,6 @@
 # shellcheck shell=sh disable=SC1083
-# Removes belt's programs, keys and state. Docker keeps its swarm, and the host keeps its name, daemon.json and proxy.
+# Removes belt's programs, keys and state. Docker keeps its swarm, and the host keeps its name, daemon.json, proxy
+# and the rules in /etc/belt-firewall.
 set -eu
 trap '' HUP PIPE
 if [ -x /opt/belt/controller/control ]; then

@@ -1,4 +1,4 @@
-# Uninstalls belt's agent, keys, mesh interface and kernel settings. Workloads keep running, and packages stay.
+# Uninstalls belt's agent, keys, mesh interface, firewall rules and kernel settings. Workloads keep running, and packages stay.
 config={{config}}
 cluster={{cluster}}
 belt=/var/lib/belt
@@ -14,6 +14,7 @@ if [ -e "$belt/node.json" ] && [ "$(docker info --format '{{.Swarm.LocalNodeStat
 systemctl disable -q --now belt-mesh.service 2>/dev/null
 ip link delete dev belt0 2>/dev/null
 nft delete table inet belt 2>/dev/null
+[ ! -e /etc/belt-firewall/apply.sh ] || sh /etc/belt-firewall/apply.sh remove
 case $config in
   remove) rm -f /etc/docker/daemon.json ;;
   write) cat >/etc/docker/daemon.json.new && mv -f /etc/docker/daemon.json.new /etc/docker/daemon.json ;;

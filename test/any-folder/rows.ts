@@ -129,6 +129,7 @@ export const ROWS = {
   network: [...run(), ...run('--check', { ...MEASURED, exitWithEngine: 3 })],
   'network apply': run(),
   'network migrate': plan('mesh --force', ENGINE),
+  'network secure': run(),
   'network rotate': skip('It requires a mesh.'),
   'lb ls': run(),
   'domain ls': run('', ENGINE),

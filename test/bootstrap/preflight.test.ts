@@ -273,7 +273,7 @@ test.each<[string, readonly string[], RegExp[]]>([
   [
     'ufw on Ubuntu',
     ['firewall ufw'],
-    [/4789\/udp.* other nodes only.*-- sh -c 'ufw allow 2376\/tcp && ufw allow 2378\/tcp'$/],
+    [/4789\/udp.* belt network secure.*-- sh -c 'ufw allow 2376\/tcp && ufw allow 2378\/tcp'$/],
   ],
   [
     'firewalld on Rocky',
@@ -295,7 +295,7 @@ test.each([['firewall ufw'], [unit('firewalld.service', 'loaded', 'active', 'ena
   "the warning of a host firewall names ESP, and its command opens none of Docker's ports: %#",
   (lines) => {
     const [warning] = hostWarnings(hostFacts([lines].flat()), DESIRED);
-    expect(warning).toContain('ESP to the other nodes only');
+    expect(warning).toContain("ESP to the nodes' network");
     expect(warning.split('run:')[1]).not.toMatch(/2377|4789|7946/);
   },
 );

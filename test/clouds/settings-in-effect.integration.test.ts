@@ -37,6 +37,24 @@ test.for(Object.keys(REGIONS))('%s closes what the file no longer lists', async 
   await belt('plan --detailed-exitcode');
 });
 
+test('a firewall that cannot be read is no match, and keeps no other change from being applied', async () => {
+  const { belt, cloud, declare } = await openCluster('digitalocean');
+  declare('allow_from: [anywhere]\nopen: [443]');
+  await belt('apply --yes');
+
+  let isDown = true;
+  const on = ({ path }) => isDown && path.includes('/firewalls');
+  cloud.fake.faults.add({ kind: 'answer', status: 503, on, times: Number.POSITIVE_INFINITY });
+  expect(await belt('plan --detailed-exitcode', 6)).toContain('cannot be compared');
+  declare('allow_from: [anywhere]\nopen: []\ncertificate_lifetime: 10d');
+  expect(await belt('apply --yes', 3)).toContain('cannot be compared');
+  expect(JSON.parse(await belt('bootstrap mg0 --dry-run --json'))).toMatchObject([{ steps: [] }]);
+
+  isDown = false;
+  expect(await belt('apply --yes')).toContain('close tcp 443');
+  await belt('plan --detailed-exitcode');
+});
+
 test('a change that would lock the operator out requires its own consent', async () => {
   const { belt, declare, summaries } = await openCluster('hetzner');
   declare('allow_from: [127.0.0.0/8]');
@@ -81,4 +99,7 @@ test("apply updates the agents' settings, and a later plan logs in nowhere", asy
   declare('allow_from: [anywhere]\nnetwork: mesh');
   expect(await belt('apply --yes', 3)).toContain('belt network migrate mesh');
   expect(JSON.parse(await belt('plan --json')).waits).toHaveLength(1);
+
+  declare('allow_from: [anywhere]\nnetwork: auto\nengine: docker');
+  expect(await belt('plan --detailed-exitcode', 6)).toContain('no Docker Engine runs on mg0');
 });

@@ -56,12 +56,13 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
   });
 
   test('doctor reports ports that were opened after the adoption', async () => {
-    expect((await site.tried('belt doctor')).stderr).not.toContain('may be open');
-    await onServer('ufw allow 7946');
+    expect((await site.tried('belt doctor')).stdout).not.toContain('may be open');
+    await onServer('ufw allow 7946; sh /etc/belt-firewall/apply.sh remove');
 
-    const { code, stderr } = await site.tried('belt doctor');
-    expect(code).toBe(0);
-    expect(stderr).toContain('7946/tcp, 7946/udp on vps0 may be open');
+    const { code, stdout } = await site.tried('belt doctor');
+    expect(code).toBe(1);
+    expect(stdout).toContain('7946/tcp, 7946/udp on vps0 may be open');
+    await site.run('belt network secure');
   });
 
   test('keeps its quorum while its CPU and disk are saturated', async () => {

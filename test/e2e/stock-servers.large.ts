@@ -59,22 +59,18 @@ describe.skipIf(skipReason !== null)('stock servers in one private network', () 
   });
   afterAll(() => site.close());
 
-  test("adoption reports Docker's open ports, and its rules close them", async () => {
+  test("a new swarm closes Docker's ports, also if ufw opens them", async () => {
     await site.servers.run(0, 'ufw allow 7946');
     const { code, stderr } = await site.tried(`belt swarm adopt ${login(0)} --yes`);
     expect(code).toBe(0);
-    expect(stderr).toContain('7946/tcp, 7946/udp on vps0 may be open');
-
-    await follow(stderr);
-    expect(JSON.parse(await site.run(`belt swarm adopt ${login(0)} --yes --json`)).warnings.join()).not.toContain(
-      '7946',
-    );
+    expect(stderr).not.toContain('may be open');
+    await site.servers.run(0, 'ufw reload && sh /etc/belt-firewall/apply.sh check');
   });
 
   test('swarm add names the closed ports before it changes anything, and its rules open them', async () => {
     const { code, stderr } = await site.tried(`belt swarm add ${login(1)} --yes`);
     expect(code).not.toBe(0);
-    expect(stderr).toMatch(/vps1 cannot reach vps0 at 172\.31\.\S+ on 2377\/tcp, 2378\/tcp.*4789\/udp/s);
+    expect(stderr).toMatch(/vps1 cannot reach vps0 at 172\.31\.\S+ on 2378\/tcp.*4789\/udp/s);
     await site.servers.run(1, '[ ! -e /opt/belt ] && [ "$(wc -l </home/admin/.ssh/authorized_keys)" = 1 ]');
 
     await follow(stderr);
@@ -106,12 +102,12 @@ describe.skipIf(skipReason !== null)('stock servers in one private network', () 
   test('an invitation names the closed ports, and then joins a server', async () => {
     const invited = await site.tried('belt swarm invite --yes --json');
     expect(invited.stderr).toContain('2372/tcp');
-    await site.servers.run(0, 'ufw allow 2372/tcp');
+    await site.servers.run(0, 'ufw allow 2372/tcp && ufw delete allow 2378/tcp');
     const join = () =>
       site.servers.run(2, `su admin -c '${JSON.parse(invited.stdout).command.replaceAll("'", `'\\''`)}'`, {
         timeoutMs: 800_000,
       });
-    await expect(join()).rejects.toThrow(/cannot reach vps0 at \S+ on 2377\/tcp, 2378\/tcp.*4789\/udp/);
+    await expect(join()).rejects.toThrow(/cannot reach vps0 at \S+ on 2378\/tcp.*4789\/udp/);
 
     for (const at of [0, 1, 2])
       await site.servers.run(at, `ufw prepend allow from ${site.servers.network.privateRange}`);

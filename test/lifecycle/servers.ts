@@ -34,6 +34,12 @@ async function checkMembers(simulation, servers, roleAt) {
   for (const [at, server] of servers.entries())
     if (nodeOn(world, server)?.role !== roleAt(at)) ledger.fail('membership', `${server.name} is not a ${roleAt(at)}`);
 
+  const nodes = world.machines.filter((one) => one.isServer && nodeOn(world, one));
+  const members = addressesOf(nodes).split(' ').sort().join();
+  for (const { name, hostRules } of nodes.filter((one) => one.isOn))
+    if (hostRules?.members.toSorted().join() !== members)
+      ledger.fail('membership', `The firewall of ${name} admits ${hostRules?.members}, but the nodes are ${members}`);
+
   const listed = files.get(`${ROOT}/alice/shop/belt.cluster.yml`)?.text.match(/[\d.]+/g) ?? [];
   const absent = servers.find((server) => !listed.includes(addressesOf([server])));
   if (absent) ledger.fail('membership', `The cluster file lacks the address of ${absent.name}`);

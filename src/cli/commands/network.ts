@@ -17,6 +17,9 @@ import { showNetwork } from '../views/network.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { describeRuleChanges } from '../views/rule-changes.ts';
 import { compareFirewalls, confirmFirewallChanges } from '../../workspace/sync-firewalls.ts';
+import { repairServerRules } from '../../operations/network/server-rules.ts';
+import { isMigration, secureNetwork } from '../../operations/upgrade/secure-network.ts';
+import { compressNames } from '../../range/compress.ts';
 
 export const command = defineCommand({
   options: { check: flag('Test every required connection from the machines') },
@@ -46,16 +49,35 @@ export const apply = defineCommand({
     const { state } = ctx.cluster();
     const steps = stepOn('open', [ctx.clusterName], "update the firewall rules and the nodes' addresses");
     if (ctx.choice.dryRun) return showPreview(ctx, { steps, network: await planCluster(ctx, state) });
-    await confirmFirewallChanges(ctx, await compareFirewalls(ctx));
+    await confirmFirewallChanges(ctx, (await compareFirewalls(ctx)).changes);
     await propose(ctx, steps);
     const { rules, moved, untold } = await applyNetwork(ctx);
+    const servers = await repairServerRules(ctx);
     const changes = describeRuleChanges(rules);
-    ctx.ui.report({ rules, moved, untold }, (ui) => {
+    if (servers.length > 0)
+      changes.push(`${compressNames(servers)}: updated the nodes that may reach Docker's swarm ports`);
+    ctx.ui.report({ rules, moved, untold, servers }, (ui) => {
       changes.forEach(ui.line);
       if (moved.length > 0) ui.text(`Updated the addresses of ${moved.join(', ')}`);
       if (changes.length + moved.length + untold.length === 0) ui.line('Firewall rules and addresses are up to date');
     });
     return untold.length === 0 ? EXIT.done : EXIT.partly;
+  },
+});
+
+/** Repairs a swarm on existing servers that is exposed to the internet. */
+export const secure = defineCommand({
+  options: DRY_RUN,
+  examples: ['belt network secure --dry-run', 'belt network secure'],
+  async run(ctx) {
+    const steps = await secureNetwork(ctx);
+    ctx.ui.report({ steps, done: true }, (ui) => {
+      if (steps.length === 0) ui.line('Nothing to do');
+      for (const step of steps)
+        ui.line(
+          `${compressNames(step.on)}: ${isMigration(step) ? 'moved to the mesh' : "closed Docker's ports to other hosts"}`,
+        );
+    });
   },
 });
 

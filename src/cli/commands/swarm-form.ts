@@ -6,6 +6,7 @@ import { parseTopology } from '../../planning/topology/parse.ts';
 import { defineCommand } from '../command.ts';
 import { DRAIN_MANAGERS, DRY_RUN, flag } from '../options.ts';
 import { reportJoined } from '../views/outcomes.ts';
+import { joinSecurely } from '../../operations/upgrade/secure-network.ts';
 
 const RESET = { reset: flag('Discard what remains of an old swarm whose managers were all removed') } as const;
 
@@ -15,7 +16,8 @@ export const command = defineCommand({
   examples: ["belt swarm form 5/3 'mg[0:4]'", "belt swarm form 2+2+1 'mg[0:4]'"],
   async run(ctx, { topology, ranges, drain, reset }) {
     const request = { topology: parseTopology(topology), names: ctx.names(ranges), drain, anew: reset };
-    reportJoined(ctx, await formSwarm(ctx, request), 'joined as managers');
+    const formed = await joinSecurely(ctx, request.names, (ws) => formSwarm(ws, request));
+    reportJoined(ctx, formed, 'joined as managers');
   },
 });
 

@@ -3,6 +3,7 @@ import { joinSwarm, requireManagerArgument } from '../../operations/nodes/join-s
 import { defineCommand } from '../command.ts';
 import { DRAIN_MANAGERS, DRY_RUN, flag, text } from '../options.ts';
 import { reportJoined } from '../views/outcomes.ts';
+import { joinSecurely } from '../../operations/upgrade/secure-network.ts';
 
 export const command = defineCommand({
   positionals: { node: 'one', ranges: 'many' },
@@ -21,6 +22,6 @@ export const command = defineCommand({
     requireManagerArgument(ctx, by, ranges);
     const role = manager ? 'manager' : 'worker';
     const request = { by, names: ctx.names(ranges), role, drain, as } as const;
-    reportJoined(ctx, await joinSwarm(ctx, request), 'joined');
+    reportJoined(ctx, await joinSecurely(ctx, request.names, (ws) => joinSwarm(ws, request)), 'joined');
   },
 });

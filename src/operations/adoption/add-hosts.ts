@@ -37,9 +37,10 @@ import {
 import { listedHosts } from '../hosts/host-list.ts';
 import { authorizeHosts, inspectTargets, type NewHost, refuseTaken } from '../hosts/new-hosts.ts';
 import { describeTunnel, requireTunnel } from '../hosts/routes.ts';
-import { migrateNetwork } from '../upgrade/migrate-network.ts';
-import { describeMigrationOutage } from './migration-outage.ts';
+import { isMigration, migrateToMesh } from '../upgrade/secure-network.ts';
+import { networkDecision } from '../../workspace/network/network-decision.ts';
 import { createTunnel } from '../../workspace/access/tunnel.ts';
+import { SERVER_FIREWALL } from '../network/server-rules.ts';
 
 export interface AddRequest {
   /** Each is `[USER@]HOST[:PORT]`, where HOST may be a range. */
@@ -56,7 +57,7 @@ export interface AddedHosts extends GroupsPlan {
 const APPLY = { timeoutMs: 3_600_000, drainMs: 600_000, force: false } as const;
 
 interface SwarmNetwork extends Managers {
-  readonly nodes: readonly string[];
+  readonly nodes: readonly Machine[];
   readonly isEnteringMesh: boolean;
 }
 
@@ -66,7 +67,7 @@ function readNetwork(ws: Workspace): Promise<SwarmNetwork> {
     const { nodes } = await swarm.cluster('cluster.nodes', {});
     return {
       ...(await readManagers(ws, swarm)),
-      nodes: nodes.map(({ name }) => name),
+      nodes: nodes.flatMap(({ name }) => swarm.machine(name) ?? []),
       isEnteringMesh: network.phase === 'entering',
     };
   });
@@ -113,15 +114,6 @@ function entriesFor(
   });
 }
 
-/** Whether the swarm moves to the mesh, because its engines would otherwise use public addresses. */
-async function requiresMesh(ws: Workspace, { isMesh, managers }: SwarmNetwork): Promise<boolean> {
-  if (isMesh || managers.every(({ dockerAddress }) => dockerAddress === null || isPrivate(dockerAddress))) return false;
-  if ((await ws.settings()).top.network?.value !== 'private') return true;
-
-  ws.tell('network_kind', 'With network: private, overlay traffic between these public addresses is not encrypted.');
-  return false;
-}
-
 /** The manager to tunnel through, if a firewall hides a new host from this computer and there is no tunnel yet. */
 async function proxyToAdd(ws: Workspace, hosts: readonly NewHost[], { managers }: Managers): Promise<string | null> {
   if ((await ws.settings()).top.ssh_proxy?.value != null || !hosts.some(({ isHidden }) => isHidden)) return null;
@@ -135,9 +127,9 @@ async function proxyToAdd(ws: Workspace, hosts: readonly NewHost[], { managers }
 function refuseOtherChanges({ steps, resources, configuration }: GroupsPlan, names: readonly string[]): void {
   const others = [
     ...steps
-      .filter(({ on }) => on.some((name) => !names.includes(name)))
+      .filter((step) => !isMigration(step) && step.on.some((name) => !names.includes(name)))
       .map((step) => `${step.do} ${compressNames(step.on)}`),
-    ...resources.map(({ summary }) => summary),
+    ...resources.flatMap(({ kind, summary }) => (kind === SERVER_FIREWALL ? [] : summary)),
     ...configuration.flatMap(({ key }) => (key === 'generic.hosts' || key === 'ssh_proxy' ? [] : `set ${key}`)),
   ];
   if (others.length > 0)
@@ -174,18 +166,20 @@ export async function addHosts(
     names,
   });
   const unlisted = entries.filter(({ name }) => !machines.includes(name)).map((one) => hostEntry({ ...one, region }));
-  const isMigrating = await requiresMesh(ws, network);
   const proxy = await proxyToAdd(ws, hosts, network);
   const logins = new Map(hosts.flatMap((host, at) => (fresh.includes(host) ? [[names[at] ?? '', host]] : [])));
+  const newcomers = await machinesFor(
+    ws,
+    entries.filter(({ name }) => logins.has(name)),
+  );
+  const current = network.isMesh ? 'mesh' : 'private';
+  const usesMesh = (await networkDecision(ws, { current, nodes: network.nodes, joiners: newcomers })).kind === 'mesh';
   await requireOpenPorts(ws, {
-    managers: network.managers,
-    newcomers: await machinesFor(
-      ws,
-      entries.filter(({ name }) => logins.has(name)),
-    ),
+    managers: usesMesh ? network.managers.map((one) => ({ ...one, dockerAddress: null })) : network.managers,
+    newcomers,
     areManagers: request.manager,
     operators: [...network.operators, ...(proxy === null ? [] : [proxy])],
-    usesMesh: network.isMesh || isMigrating,
+    usesMesh,
     logins,
   });
   if (proxy !== null) ws.tell('network_kind', describeTunnel(proxy));
@@ -196,24 +190,13 @@ export async function addHosts(
     return unlisted.length === 0 ? withGroups : editYaml(withGroups, ['generic', 'hosts'], withHosts(listed, unlisted));
   };
 
-  const all = [...new Set([...network.nodes, ...names])];
-  const migrate = () =>
-    migrateNetwork(
-      base.with({ cluster: ws.clusterName }),
-      { to: 'mesh', parallel: '1' },
-      { allowQuorumLoss: all.length < 3 },
-    );
-  const migration = isMigrating
-    ? stepOn('move', all, "no private network: migrate to the WireGuard mesh, which restarts each node's tasks")
-    : [];
-  const outage = migration.length > 0 ? await describeMigrationOutage(ws, network.nodes) : null;
-  if (outage !== null) ws.tell('work_moves', outage);
   // An interrupted migration has drained nodes and temporary managers, which the file does not declare.
-  if (network.isEnteringMesh && fresh.length === 0 && !ws.choice.dryRun) await migrate();
+  if (network.isEnteringMesh && !ws.choice.dryRun)
+    await migrateToMesh(base.with({ cluster: ws.clusterName }), { nodes: network.nodes, joiners: [] });
 
   const extend = (plan: GroupsPlan): GroupsPlan => {
     refuseOtherChanges(plan, names);
-    return { ...plan, steps: [...plan.steps, ...migration] };
+    return plan;
   };
   const prepare = async (): Promise<void> => {
     // The first proposal names the command in the journal. Later ones concern the existing nodes.
@@ -221,6 +204,5 @@ export async function addHosts(
     return authorizeHosts(ws, fresh);
   };
   const plan = await applyGroups(base, { ...APPLY, edit, extend, prepare }, show);
-  if (migration.length > 0 && !ws.choice.dryRun) await migrate();
   return { ...plan, group, added: names };
 }

@@ -34,7 +34,10 @@ import {
   refuseSimulated,
 } from './discover.ts';
 import { onHosts } from '../hosts/host-shells.ts';
-import { findExposures } from '../hosts/exposed-ports.ts';
+import { findExposure } from '../hosts/exposed-ports.ts';
+import { syncHostRules } from '../hosts/host-rules.ts';
+import { secureFirstManager } from '../hosts/secure-hosts.ts';
+import { networkDecision } from '../../workspace/network/network-decision.ts';
 import { repairAddresses } from '../upgrade/repair-addresses.ts';
 import { describeTunnel, hopsToHost } from '../hosts/routes.ts';
 import { reloaded, recordHosts, prepareCluster, writeAdoptedFile } from './record-hosts.ts';
@@ -43,8 +46,8 @@ import { isAgentReady } from '../../planning/nodes/liveness.ts';
 import type { LockOutStep } from '../../planning/adoption/lock-out.ts';
 import { type FolderRecovery, planRecovery, requiresRecovery } from './lost-folder/plan-recovery.ts';
 import { workloadOf } from '../../swarm/tasks/read-workload.ts';
-import { formatCommand } from '../../hint.ts';
 import { admitNodes, NO_INTENT, reachableManagers } from '../lifecycle/admit.ts';
+import { describeUnencrypted } from '../../planning/network/kind.ts';
 
 export interface AdoptRequest {
   /** `[USER@]HOST[:PORT]` of a manager, or the name of a machine. */
@@ -237,7 +240,10 @@ function adoptionActions(ws: Workspace, { found, steps }: SwarmPlan, failed: Map
   const onMachines =
     (code: TaskCode, title: string, workload: Work): Action =>
     (step) =>
-      withSwarmAccess(reloaded(ws), (access, { store }) => {
+      withSwarmAccess(reloaded(ws), (planned, { store }) => {
+        // A running swarm keeps its network, whatever belt would choose for these hosts.
+        const isForeign = isRunning && planned.swarm.cache.network === null;
+        const access = isForeign ? { ...planned, cluster: { ...planned.cluster, mesh: false } } : planned;
         const machines = step.on.flatMap((name) => (failed.has(name) ? [] : (store.state.machines[name] ?? [])));
         return ws.during(code, title, machines.length, (report) => workload(access, machines, report, step));
       });
@@ -261,8 +267,10 @@ function adoptionActions(ws: Workspace, { found, steps }: SwarmPlan, failed: Map
       note(await bootstrapAll(access, machines, isRunning ? { only: AGENT_STEPS } : {}, report)),
     ),
     init: onMachines('form', 'starting the first manager', async (access, machines, report) => {
-      for (const machine of machines)
+      for (const machine of machines) {
+        if (!isRunning) await secureFirstManager(reloaded(ws), access, machine);
         await initSwarm(access, machine, report, isRunning ? { blocks: { pools: [], mesh: undefined } } : {});
+      }
     }),
     join: onMachines('join', 'connecting the agents', async (access, machines, report, { as: role = 'worker' }) => {
       const request = { machines, role, managers: await reachableManagers(access.swarm), intent: NO_INTENT };
@@ -288,6 +296,17 @@ async function recover(ws: Workspace, { recovery, nodes, steps, warnings }: Reco
   return { ...result, cluster, nodes, steps, warnings: [...warnings, ...result.warnings], file: null };
 }
 
+async function describeExposure(ws: Workspace): Promise<string[]> {
+  const { files, state } = ws.cluster();
+  const { bootstrapped, network: current } = agentCache(files);
+  const nodes = bootstrapped.flatMap((name) => state.machines[name] ?? []);
+
+  const { message } = await findExposure(ws, nodes);
+  const { isExposed, why } = await networkDecision(ws, { current, nodes });
+  const found = [message, isExposed ? describeUnencrypted(why) : null].filter((text) => text !== null);
+  return found.map((text) => `${text}. Run: belt network secure`);
+}
+
 /** Asks, and then runs the plan. Nodes that fail are listed in `skipped`, and a rerun adds them. */
 export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Adopted> {
   if ('recovery' in plan) return recover(ws, plan);
@@ -309,6 +328,7 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
     // An earlier run may have been killed at the very end of its `init`.
     if (!steps.some((step) => step.do === 'init'))
       await withSwarm(reloaded(leased), leased.cluster(), (swarm) => swarm.recordOwn());
+    await withSwarm(reloaded(leased), leased.cluster(), (swarm) => syncHostRules(reloaded(leased), swarm));
   };
   const joiners = steps.flatMap((step) => (step.do === 'bootstrap' ? step.on : []));
   await withHooks(ws, joinHookTargets(ws, joiners), () => withLease(reloaded(ws), run, { allowWithoutQuorum: true }));
@@ -320,9 +340,7 @@ export async function adoptSwarm(ws: Workspace, plan: AdoptionPlan): Promise<Ado
     );
   if (found.workload === null) await awaitDockerManagers(reloaded(ws), null);
 
-  const peers = found.workload?.nodes.map(({ address }) => address) ?? [];
-  const exposures = await ws.during('look', 'reading the firewalls', null, () => findExposures(reloaded(ws), peers));
-  const exposure = exposures.map(({ message, command }) => `${message}:\n  ${formatCommand(command)}`);
+  const exposure = await ws.during('look', 'reading the firewalls', null, () => describeExposure(reloaded(ws)));
   for (const warning of exposure) ws.tell('ports_exposed', warning);
 
   const skipped = [...plan.skipped, ...[...failed].map(([name, error]) => ({ name, reason: error.message }))];

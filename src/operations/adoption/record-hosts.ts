@@ -54,7 +54,7 @@ export async function prepareCluster(ws: Workspace, { entry, workload, dropsProx
     return;
   updateAdoption(files, { isForeign: true });
   const port = entry.facts.swarm?.Cluster?.DataPathPort || DATA_PATH_PORT;
-  await configure(ws, { network: 'private', ...(port === DATA_PATH_PORT ? {} : { data_path_port: port }) });
+  if (port !== DATA_PATH_PORT) await configure(ws, { data_path_port: port });
 }
 
 /** Authorizes the cluster's key and creates the machines. Returns the hosts for which that failed. */

@@ -51,6 +51,7 @@ import type { Wait } from '../../planning/groups/observed-state.ts';
 import { rememberRules } from '../../workspace/sync-firewalls.ts';
 import { affectsRules } from '../declaration/config-follow-up.ts';
 import { pendingError } from '../groups/pending.ts';
+import { isMigration, joinersIn, migrateToMesh, planMeshMigration } from '../upgrade/secure-network.ts';
 
 /** What `apply` reads between taking the lease and its first round. */
 const LEASED_READS: readonly EarlyRead[] = [
@@ -173,6 +174,7 @@ export async function applyGroups(
 
   const { groupState, declared } = ctx;
   await request.prepare?.();
+  if (plan.steps.some(isMigration)) await migrateForJoins(ctx, plan);
 
   // Also if the plan is empty, because the file must match the declaration that the cluster stores.
   if (ctx.edited !== null) writeEdited(ctx.edited);
@@ -200,6 +202,12 @@ export async function applyGroups(
   // A command that edits the file promises only its own change.
   if (request.edit === undefined) await requireNothingRemaining(runs);
   return plan;
+}
+
+/** Precedes every other change, so that no joiner sends a packet outside the mesh. */
+async function migrateForJoins({ ws }: GroupContext, { steps }: GroupsPlan): Promise<void> {
+  const migration = await planMeshMigration(ws, joinersIn(steps));
+  if (migration !== null) await migrateToMesh(ws, migration);
 }
 
 async function requireNothingRemaining(runs: readonly KindRun[]): Promise<void> {

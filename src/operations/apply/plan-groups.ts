@@ -35,6 +35,7 @@ import { warnAboutPlannedQuotas } from './plan-quotas.ts';
 import { type GroupSpec, groupSpecs } from './plan-specs.ts';
 import { explainPlacement } from '../../planning/topology/explain.ts';
 import { listClusters } from '../../state/find-home.ts';
+import { joinersIn, planMeshMigration, warnOfMigration } from '../upgrade/secure-network.ts';
 
 export interface GroupsPlan extends PlanPrices {
   readonly cluster: string;
@@ -94,6 +95,8 @@ export async function planObserved(
   await warnAboutRisks(ctx);
   warnAboutPlacement(ctx, steps);
   warnAboutOtherClusters(ws);
+  const migration = await planMeshMigration(ws, joinersIn(steps));
+  if (migration !== null) await warnOfMigration(ws, migration);
   const dropped = new StepList(after.voters, after.reachable);
   dropped.add('destroy', [...new Set(duplicates)], duplicateReason(surplus));
   const changes = await clusterChanges(ctx, declaredConfig(configContent(ctx), ctx.config).changes);
@@ -109,7 +112,12 @@ export async function planObserved(
   return {
     cluster: ws.clusterName,
     groups: groupSpecs(ctx, steps),
-    steps: [...hostSteps(ctx, steps, after), ...steps.map((step) => describeRelease(ws, step)), ...dropped.steps],
+    steps: [
+      ...(migration?.steps ?? []),
+      ...hostSteps(ctx, steps, after),
+      ...steps.map((step) => describeRelease(ws, step)),
+      ...dropped.steps,
+    ],
     waits: [...waits, ...kinds.flatMap((kind) => kind.waits ?? [])],
     configuration: [
       ...changes.map((change) => ({

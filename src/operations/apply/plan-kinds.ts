@@ -43,8 +43,12 @@ export interface KindRun extends KindApply {
 }
 
 export function kindRuns(kinds: readonly PlannedKind[], isChanged: boolean): KindRun[] {
-  return kinds.map(({ kind, input, changes, configuration = [] }) => ({
+  return kinds.map(({ kind, input, changes, configuration = [], waits = [] }) => ({
     ...kind.apply,
-    input: { ...input, changes: { own: changes.length + configuration.length > 0, any: isChanged } },
+    input: {
+      ...input,
+      changes: { own: changes.length + configuration.length > 0, any: isChanged },
+      hasWaits: waits.length > 0,
+    },
   }));
 }

@@ -17,7 +17,7 @@ const RULES: ReadonlySet<string> = new Set([
 ]);
 /** Keys that bootstrap applies to a machine. */
 const BOOTSTRAP_KEYS: ReadonlySet<string> = new Set([
-  ...['engine_config', 'machine_proxy', 'nfs', 'certificate_lifetime', 'raft'],
+  ...['engine_config', 'machine_proxy', 'nfs', 'certificate_lifetime', 'raft', 'rename_hosts'],
   ...['peered_networks', 'generic.network'],
 ]);
 

@@ -110,6 +110,8 @@ export interface KindPlan {
 export interface ApplyInput extends KindInput {
   /** Whether the plan changes this kind, and whether it changes anything. */
   readonly changes: { readonly own: boolean; readonly any: boolean };
+  /** Whether the kind's plan has differences that it could not compare or remove. */
+  readonly hasWaits?: boolean;
 }
 
 /** The phases of `belt apply`, in order. Each must be idempotent. */

@@ -17,7 +17,7 @@ import {
 } from '../../swarm/nodes/docker-line.ts';
 import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { syncAgentsWithDocker, missingToken } from './docker-swarm.ts';
+import { admitManualJoin, syncAgentsWithDocker, missingToken } from './docker-swarm.ts';
 import { composeFiles, isFile, withComposeFile } from './local-files.ts';
 import { type OnOutput, shareStdin, streamCommand } from '../remote/run-on-machines.ts';
 import { routeStack, runLocalDocker } from './stack-file.ts';
@@ -42,6 +42,7 @@ export async function dockerOnOne(
   warnAboutRemoteVariables(ws, args);
   const access = new RemoteAccess(ws, ws.cluster());
   const token = await missingToken(ws, access, swarm);
+  await admitManualJoin(ws, swarm, [machine]);
   await using connection = await access.connect(machine, ws.signal);
   const run = async (): Promise<ExitStatus> => {
     if (token !== null) {
@@ -84,6 +85,7 @@ export async function dockerOnMany(
   const swarm = readSwarmLine(args);
   const access = new RemoteAccess(ws, ws.cluster());
   const token = await missingToken(ws, access, swarm);
+  await admitManualJoin(ws, swarm, machines);
   await using stdin = token === null ? shareStdin(ws) : null;
   const input = token === null ? (stdin ?? '') : `${LEAD_IN}${token}\n`;
   const outcomes = await runAll(

@@ -10,9 +10,12 @@ import { needBootstrapped } from '../../swarm/client/operations.ts';
 import { openPaths } from '../../workspace/network/network-plan.ts';
 import { FIRST_BOOT_MS, RemoteAccess } from '../../workspace/remote-access.ts';
 import { agentCache, withSwarmAccess } from '../../workspace/swarm-session.ts';
-import { withLease } from '../../workspace/with-lease.ts';
+import { withLease, withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { admitNodes, reachableManagers, readIntent } from '../lifecycle/admit.ts';
+import { usesOwnServers } from '../../machines/driver-traits.ts';
+import { throwFailure } from '../../machines/outcome-error.ts';
+import { admitJoiners, syncHostRules } from '../hosts/host-rules.ts';
 
 /** Installs the agent and the engine on machines that have no docker command, and shows progress. */
 export async function requireEngines(ws: Workspace, machines: readonly MachineRecord[]): Promise<void> {
@@ -75,6 +78,17 @@ export async function missingToken(
   return result.stdout.trim().split('\n').at(-1) ?? '';
 }
 
+/** belt's rules on existing servers would block a manual swarm join. */
+export async function admitManualJoin(
+  ws: Workspace,
+  command: SwarmLine | null,
+  machines: readonly MachineRecord[],
+): Promise<void> {
+  const hasServers = machines.some(({ driver }) => usesOwnServers(driver));
+  if (command?.verb !== 'join' || !hasServers || agentCache(ws.cluster().files).network !== 'private') return;
+  throwFailure(await withLeasedSwarm(ws, (leased, swarm) => admitJoiners(leased, swarm, machines)));
+}
+
 /** Updates the agents after a manual swarm init or join. They adopt the roles that Docker assigned. */
 export async function syncAgentsWithDocker(
   ws: Workspace,
@@ -97,7 +111,9 @@ async function syncAgents(
       const { voters } = await access.swarm.survey();
       const names = machines.map(({ name }) => name);
       await openPaths(ws, store, verb === 'init' ? { managers: names } : { joining: names });
-      if (verb === 'init' && voters.length === 0) return void (await initSwarm(access, first, report));
+      // Docker has started the swarm at the server's own address.
+      const own = usesOwnServers(first.driver) ? { ...access, cluster: { ...access.cluster, mesh: false } } : access;
+      if (verb === 'init' && voters.length === 0) return void (await initSwarm(own, first, report));
       if (verb === 'init' || voters.length === 0)
         return ws.tell(
           'another_swarm',
@@ -107,6 +123,7 @@ async function syncAgents(
       for (const outcome of await admitNodes(ws, access, { machines, role: 'worker', managers, intent }, report))
         if (!outcome.ok)
           ws.tell('agent_problem', `The agent on ${outcome.name} failed to join: ${outcome.error.message}`);
+      await syncHostRules(ws, access.swarm);
     }),
   );
 }

@@ -4,7 +4,6 @@ import type { Command } from '../../hint.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { isIpv4 } from '../../net/addresses.ts';
 import { isPrivate } from '../../net/cidr.ts';
-import { admitCommands, asUser, type HostFirewall } from '../../net/host-firewall.ts';
 import { lookUpIpv4 } from '../../ssh/lookup.ts';
 import type { NamedHost } from '../../planning/adoption/host-entry.ts';
 import {
@@ -14,7 +13,6 @@ import {
   joinFlows,
   nodePorts,
   plannedMachine,
-  sourceOf,
 } from '../../planning/network/join-ports.ts';
 import { ownAddress } from '../../planning/network/reach.ts';
 import {
@@ -32,6 +30,8 @@ import { machineShell, onHosts } from './host-shells.ts';
 import type { NewHost } from './new-hosts.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
 import { SWARM_PORT } from '../../net/ports.ts';
+import { requireMeshPort } from './mesh-port.ts';
+import { allOf, openingCommand } from './opening-commands.ts';
 
 export interface Managers extends Pick<JoinLayout, 'managers' | 'operators'> {
   readonly isMesh: boolean;
@@ -47,10 +47,10 @@ export interface PortCheck extends Omit<JoinLayout, 'peerings'> {
 interface Findings {
   readonly closed: readonly JoinFlow[];
   /** By machine name. */
-  readonly firewalls: ReadonlyMap<string, HostFirewall>;
+  readonly hosts: ReadonlyMap<string, InspectedHost>;
 }
 
-/** An error lists this many pairs of machines, and as many commands. */
+/** An error lists this many pairs of machines. */
 const LISTED_MAX = 10;
 
 /** The managers that are up, as a new server must reach them. */
@@ -111,10 +111,12 @@ export async function findClosedPorts(ws: WorkspaceView, check: PortCheck): Prom
   );
   const found = outcomes.filter((one) => one.ok);
   const closed = new Set(found.flatMap(({ value }) => value.closed));
-  return {
-    closed: flows.filter((flow) => closed.has(flow)),
-    firewalls: new Map(found.map(({ name, value }) => [name, value.firewall])),
-  };
+  const hosts = new Map(found.map(({ name, value }) => [name, value]));
+
+  // belt's own rules admit a newcomer just before its join.
+  const isPending = ({ to, port }: JoinFlow): boolean =>
+    port === SWARM_PORT && hosts.get(to.name)?.isRestricted === true;
+  return { closed: flows.filter((flow) => closed.has(flow) && !isPending(flow)), hosts };
 }
 
 /** The ports that the nodes of this check open to each other. */
@@ -132,7 +134,7 @@ const hasMoved = ({ managers }: PortCheck, to: Machine, host: string): boolean =
 export async function requireOpenPorts(ws: WorkspaceView, check: PortCheck): Promise<void> {
   if (check.newcomers.length === 0) return;
   const findings = await ws.during('look', 'checking the ports', null, () => findClosedPorts(ws, check));
-  if (findings.closed.length === 0) return;
+  if (findings.closed.length === 0) return check.usesMesh ? requireMeshPortOn(ws, check) : undefined;
 
   const lines = describeClosed(findings.closed).slice(0, LISTED_MAX);
   const moved = findings.closed.find(({ to, host, port }) => port === SWARM_PORT && hasMoved(check, to, host));
@@ -146,29 +148,39 @@ export async function requireOpenPorts(ws: WorkspaceView, check: PortCheck): Pro
     });
 
   const ports = await portsBetweenNodes(ws, check);
-  const [first, ...more] = openingCommands(check, findings, ports).slice(0, LISTED_MAX);
   throw new BeltError('refused', `${lines.join('.\n')}. Nothing was changed.`, {
     hint: {
-      commands: first === undefined ? [] : [more.reduce((all, next) => cmd`${all} && ${next}`, first)],
+      commands: allOf(openingCommands(check, findings, ports)),
       text: `Open ${ports.join(', ')} between all nodes, in their own firewalls and in your provider's. Then rerun the command.`,
     },
   });
 }
 
-/** One command for each machine that has a firewall manager and a closed port. */
-function openingCommands({ logins }: PortCheck, { closed, firewalls }: Findings, ports: readonly string[]): Command[] {
-  return [...Map.groupBy(closed, ({ to }) => to)].flatMap(([{ name, sshUser }, flows]) => {
-    const firewall = firewalls.get(name) ?? null;
-    const all = [...new Set([...ports, ...flows.map(({ port }) => `${port}/tcp`)])];
-    const sources = new Set(flows.flatMap((flow) => sourceOf(flow) ?? []));
-    if (firewall === null || sources.size === 0) return [];
+async function requireMeshPortOn(ws: WorkspaceView, { managers, newcomers, logins }: PortCheck): Promise<void> {
+  const hub = managers[0]?.machine;
+  if (hub === undefined) return;
 
-    const script = asUser(
-      sshUser,
-      [...sources].flatMap((source) => admitCommands(firewall, source, all)),
-    );
-    const host = logins?.get(name)?.login.host;
-    if (host === undefined) return [cmd`belt exec ${name} -- ${script}`];
-    return [cmd`ssh -p ${host.port} ${host.user}@${host.host} ${script}`];
+  const own = new Map([...(logins ?? [])].map(([name, { login }]) => [name, login]));
+  await ws.during('look', "checking the mesh's port", null, () =>
+    requireMeshPort(ws, { hub, others: newcomers, logins: own }),
+  );
+}
+
+/**
+ * One command for each machine that has a firewall manager and a closed port. The commands open Docker's ports to every
+ * address, so belt's own rules must restrict them first.
+ */
+function openingCommands(check: PortCheck, { closed, hosts }: Findings, ports: readonly string[]): Command[] {
+  const { logins, managers, usesMesh } = check;
+  const commands = [...new Set(closed.map(({ to }) => to))].flatMap((machine) => {
+    const firewall = hosts.get(machine.name)?.firewall ?? null;
+    const login = logins?.get(machine.name)?.login;
+    return firewall === null ? [] : [openingCommand(machine, { firewall, ports, usesMesh, login })];
   });
+
+  const isUnrestricted = managers.some(
+    ({ machine: { name }, dockerAddress }) =>
+      dockerAddress !== null && logins?.has(name) !== true && hosts.get(name)?.isRestricted === false,
+  );
+  return commands.length > 0 && isUnrestricted ? [cmd`belt network secure`, ...commands] : commands;
 }

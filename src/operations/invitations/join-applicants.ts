@@ -24,6 +24,7 @@ import { inspectAll } from '../hosts/host-shells.ts';
 import { whyTaken } from '../hosts/new-hosts.ts';
 import { clearExistingHosts } from '../hosts/uninstall-hosts.ts';
 import { joinSwarm } from '../nodes/join-swarm.ts';
+import { networkDecision } from '../../workspace/network/network-decision.ts';
 
 type State = Pick<Readonly<ClusterState>, 'machines'>;
 /** Why machines have failed, by name. */
@@ -78,12 +79,22 @@ async function checkMachines(
     return failures.has(machine.name) ? [] : [machine];
   });
 
+  const { nodes: rows } = await swarm.cluster('cluster.nodes', {});
+  const nodes = rows.flatMap(({ name }) => swarm.machine(name) ?? []);
+  for (const machine of newcomers) {
+    const current = managers.isMesh ? 'mesh' : 'private';
+    const { migrates, why } = await networkDecision(ws, { current, nodes, joiners: [machine] });
+    if (migrates)
+      failures.set(machine.name, `The swarm requires the mesh, because ${why}. Run belt network migrate mesh.`);
+  }
+
   const check = { ...managers, newcomers, areManagers: false, usesMesh: managers.isMesh };
   const { closed } = await findClosedPorts(ws, check);
   const ports = await portsBetweenNodes(ws, check);
   for (const machine of newcomers) {
     const [first] = describeClosed(closed.filter(({ from, to }) => from === machine || to === machine));
-    if (first !== undefined) failures.set(machine.name, `${first}. Open ${ports.join(', ')} between all nodes.`);
+    if (first !== undefined && !failures.has(machine.name))
+      failures.set(machine.name, `${first}. Open ${ports.join(', ')} between all nodes.`);
   }
   return newcomers.filter(({ name }) => !failures.has(name));
 }

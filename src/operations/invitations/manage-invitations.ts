@@ -4,7 +4,7 @@ import { hash as computeHash, randomBytes } from 'node:crypto';
 import { invitationKey } from '../../certs/invitation-key.ts';
 import { lookFor } from '../../concurrency/poll.ts';
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
-import { canonicalCidr, isPrivate, parseCidr } from '../../net/cidr.ts';
+import { canonicalCidr, parseCidr } from '../../net/cidr.ts';
 import {
   type Applicant,
   type Invitation,
@@ -31,6 +31,7 @@ import { warnOfClosedInvitationPort } from '../hosts/exposed-ports.ts';
 import { invitationCommand } from './script.ts';
 import { finishInstallation } from '../controller/deploy-controller.ts';
 import { rememberSecret } from '../keys/portable-secrets.ts';
+import { migrateBeforeJoin } from '../upgrade/secure-network.ts';
 
 export interface InviteRequest {
   readonly prefix: string;
@@ -69,7 +70,7 @@ function validate({ prefix, from, lifetimeMs }: InviteRequest): void {
 
 /** The managers' addresses, the private ones first. Throws if a cloud's firewall would keep the machines out. */
 async function managerAddresses(ws: Workspace, { from }: InviteRequest): Promise<string[]> {
-  const { firewalls, places, plan } = await planCluster(ws, ws.cluster().state);
+  const { firewalls, places } = await planCluster(ws, ws.cluster().state);
   const managers = places.filter(({ role }) => role === 'manager');
   if (from.length === 0 && managers.some(({ driver }) => firewalls.has(driver)))
     throw new BeltError('usage', "belt manages the managers' firewall, so --from must name the machines' addresses");
@@ -80,12 +81,6 @@ async function managerAddresses(ws: Workspace, { from }: InviteRequest): Promise
       {
         hint: cmd`belt controller install`,
       },
-    );
-
-  if (plan.kind !== 'mesh' && managers.some(({ hasEngine, privateIpv4 }) => hasEngine && !isPrivate(privateIpv4 ?? '')))
-    ws.tell(
-      'network_kind',
-      'Overlay traffic between public addresses is not encrypted. See belt network migrate --help.',
     );
 
   const { machines } = ws.cluster().state;
@@ -125,6 +120,8 @@ export async function createInvitation(ws: Workspace, request: InviteRequest): P
   const installation = await withSwarm(ws, cluster, readInstallation);
   const { pin } = invitationKey(readAuthority(cluster.files, ws.ports.env[CA_PASSPHRASE] || undefined), ws.ports.now());
   const addresses = await managerAddresses(ws, request);
+  // The controller asks nobody, so a migration for the invited machines must precede them.
+  await migrateBeforeJoin(ws, [`${request.prefix}-*`]);
   const isCurrent = installation?.version === buildVersion();
   await propose(ws, [
     ...stepOn('update', isCurrent ? [] : [cluster.name], 'install this version of the controller'),

@@ -29,6 +29,7 @@ import { type DueSetup, dueSetups, recordSetups, requireSetup } from './set-up.t
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { journalDecision, journalOf, namesOfEntry } from '../../swarm/records/journal.ts';
 import { unfinishedIn } from '../../swarm/records/unfinished.ts';
+import { secureJoiners } from '../hosts/secure-hosts.ts';
 
 /** What the cluster knows about the nodes that it expects. */
 export interface NodeIntent {
@@ -144,7 +145,7 @@ export class Admission implements AsyncDisposable {
   async #joinBatch(batch: readonly Prepared[]): Promise<void> {
     for (const { name, error } of batch) if (error !== null) this.#outcomes.set(name, failed(name, error));
     const ready = new Set(batch.flatMap(({ name, error }) => (error === null ? name : [])));
-    const machines = this.#request.machines.filter(({ name }) => ready.has(name));
+    const machines = await this.#secure(this.#request.machines.filter(({ name }) => ready.has(name)));
 
     const earlier = [...this.#outcomes.values()];
     const doneBefore = earlier.filter(({ ok }) => ok).length;
@@ -172,6 +173,15 @@ export class Admission implements AsyncDisposable {
       joined.filter((name) => this.#outcomes.get(name)?.ok),
       this.#request.intent,
     );
+  }
+
+  /** Returns the machines that may join. An engine that is in the swarm already keeps its network and its firewall. */
+  async #secure(machines: readonly Machine[]): Promise<readonly Machine[]> {
+    if (machines.length === 0 || this.#request.areMembers === true) return machines;
+
+    const refused = await secureJoiners(this.#ws, this.#access, machines);
+    for (const outcome of refused) this.#outcomes.set(outcome.name, outcome);
+    return machines.filter(({ name }) => !refused.some((one) => one.name === name));
   }
 
   #recordSetups(machines: readonly Machine[]): Promise<void> {

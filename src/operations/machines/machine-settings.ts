@@ -11,24 +11,29 @@ import { clusterExists } from '../../state/cluster.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { machineSettingsRecord } from '../../swarm/records/machine-settings.ts';
-import { beltCommand } from '../../workspace/hints/command-line.ts';
 import { withHooks } from '../../workspace/hooks.ts';
-import { networkSettings } from '../../workspace/network/network-settings.ts';
-import { agentCache, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
+import { agentCache, engineSpec, withSwarm, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { KindPlan, ResourceChange } from '../declaration/resource-kind.ts';
+import { renderShell } from '../../files/template.ts';
+import { machineShell, onHosts } from '../hosts/host-shells.ts';
+import { settingWait, swarmSettingWaits, waitForCommand } from './swarm-settings.ts';
 
 const KEYS = [
   ...(['engine_config', 'machine_proxy', 'nfs', 'certificate_lifetime', 'raft', 'peered_networks'] as const),
   ...(['advertise_address', 'listen_address', 'data_path_address'] as const),
 ];
 /** The steps of a bootstrap that these keys affect. The others would upgrade the agent or Docker. */
-const STEPS = ['proxy', 'engine-config', 'nfs', 'configuration'];
+const STEPS = ['hostname', 'proxy', 'engine-config', 'nfs', 'configuration'];
+
+/** The version to suggest for Docker's own packages. */
+const DOCKER_CE_VERSION = '29';
 
 /** Empty for the defaults, which a cluster without the record has. */
 async function digestOf(ws: Workspace): Promise<string> {
   const { top, blocks } = await ws.settings();
   const values = [...KEYS.map((key) => top[key]?.value), blocks['generic']?.['network']?.value];
+  values.push(await wantedSource(ws), top.rename_hosts?.value === true || undefined);
   return values.every((value) => value === undefined) ? '' : hash('sha256', JSON.stringify(values)).slice(0, 16);
 }
 
@@ -36,6 +41,8 @@ interface Comparison {
   readonly outcomes: readonly Outcome<Bootstrapped>[];
   /** The nodes that are down. */
   readonly unchecked: readonly string[];
+  /** The nodes whose engine is from other packages than `engine` names. */
+  readonly sourceWaits: readonly Wait[];
 }
 
 function runSteps(ws: Workspace, names: readonly string[]): Promise<Outcome<Bootstrapped>[]> {
@@ -50,6 +57,34 @@ function runSteps(ws: Workspace, names: readonly string[]): Promise<Outcome<Boot
   });
 }
 
+/** The packages that `engine` names, if it names any. */
+async function wantedSource(ws: Workspace): Promise<string | undefined> {
+  const { engine, engine_install_url: script } = (await ws.settings()).top;
+  return engine === undefined || engine.value === 'none' || script !== undefined ? undefined : String(engine.value);
+}
+
+/** Other packages require a drain and a restart, so the change is left to `belt swarm upgrade`. */
+async function compareSources(ws: Workspace, names: readonly string[]): Promise<Wait[]> {
+  const wanted = await wantedSource(ws);
+  if (wanted === undefined) return [];
+
+  const machines = names.flatMap((name) => ws.cluster().state.machines[name] ?? []);
+  const script = renderShell('engine/package-source.sh');
+  const outcomes = await onHosts(ws, machines, (machine) => machineShell(ws, machine)(script, 'user'));
+  const failure = outcomeError(outcomes, 'compared with the setting engine');
+  if (failure !== null) return [settingWait(failure.message, ['plan'])];
+
+  const differs = (output: string): boolean => (/^belt: source (\S+)$/m.exec(output)?.[1] ?? wanted) !== wanted;
+  const others = outcomes.flatMap((one) => (one.ok && differs(one.value) ? [one] : []));
+  if (others.length === 0) return [];
+
+  const range = compressNames(others.map(({ name }) => name));
+  const offered = /^belt: distribution (\d+)$/m.exec(others[0]?.value ?? '')?.[1] ?? DOCKER_CE_VERSION;
+  const version = (await engineSpec(ws)).version || offered;
+  const why = `engine is ${wanted}, but Docker Engine on ${range} is from other packages`;
+  return [waitForCommand(why, ['swarm', 'upgrade', '--engine', version, range])];
+}
+
 /** Null if the nodes had these settings when they were last compared. */
 async function compare(ws: Workspace, swarm: Swarm): Promise<Comparison | null> {
   if ((await machineSettingsRecord.value(swarm)).digest === (await digestOf(ws))) return null;
@@ -57,7 +92,9 @@ async function compare(ws: Workspace, swarm: Swarm): Promise<Comparison | null> 
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   const ready = nodes.filter(isAgentReady).map(({ name }) => name);
   const unchecked = nodes.flatMap((node) => (isAgentReady(node) ? [] : node.name));
-  return { outcomes: await runSteps(ws.with({ dryRun: true }), ready), unchecked };
+  const outcomes = await runSteps(ws.with({ dryRun: true }), ready);
+  const engines = nodes.flatMap((node) => (isAgentReady(node) && node.engine === 'docker' ? node.name : []));
+  return { outcomes, unchecked, sourceWaits: await compareSources(ws, engines) };
 }
 
 /** The machines by each text that `textsOf` returns for them. */
@@ -72,42 +109,29 @@ function rangesBy(
   ]);
 }
 
-const wait = (why: string, next: readonly string[]): Wait => ({
-  group: null,
-  why,
-  forMs: null,
-  next: beltCommand(next),
-});
-
-function waitsOf({ outcomes, unchecked }: Comparison): Wait[] {
+function waitsOf({ outcomes, unchecked, sourceWaits }: Comparison): Wait[] {
   const skipped = rangesBy(outcomes, ({ skippedConfig = [] }) =>
     skippedConfig.length > 0 ? [skippedConfig.join(', ')] : [],
   );
-  const waits = skipped.map(([keys, range]) => {
-    const command = ['bootstrap', '--restart-engine', range];
-    return wait(
-      `engine_config (${keys}) awaits a restart of Docker Engine on ${range}. Run: ${beltCommand(command)}`,
-      command,
-    );
-  });
+  const waits = skipped.map(([keys, range]) =>
+    waitForCommand(`engine_config (${keys}) awaits a restart of Docker Engine on ${range}`, [
+      'bootstrap',
+      '--restart-engine',
+      range,
+    ]),
+  );
+  waits.push(...sourceWaits);
 
   const failure = outcomeError(outcomes, 'compared with the settings');
-  if (failure !== null) waits.push(wait(failure.message, ['plan']));
+  if (failure !== null) waits.push(settingWait(failure.message, ['plan']));
   if (unchecked.length > 0)
     waits.push(
-      wait(`The settings of ${compressNames(unchecked)} cannot be compared while it is down`, ['swarm', 'status']),
+      settingWait(`The settings of ${compressNames(unchecked)} cannot be compared while it is down`, [
+        'swarm',
+        'status',
+      ]),
     );
   return waits;
-}
-
-/** The network of a running swarm only changes in a migration, which drains every node. */
-async function networkWaits(ws: Workspace): Promise<Wait[]> {
-  const { network } = networkSettings(await ws.settings());
-  const current = agentCache(ws.cluster().files).network;
-  if (network === 'auto' || current === null || current === network) return [];
-
-  const command = ['network', 'migrate', network];
-  return [wait(`network is ${network}, but the swarm uses ${current}. Run: ${beltCommand(command)}`, command)];
 }
 
 export async function planMachineSettings(ws: Workspace): Promise<KindPlan> {
@@ -119,7 +143,7 @@ export async function planMachineSettings(ws: Workspace): Promise<KindPlan> {
   if (isBeltError(comparison))
     return {
       changes: [],
-      waits: [wait(`Failed to compare the machines' settings: ${comparison.message}`, ['doctor'])],
+      waits: [settingWait(`Failed to compare the machines' settings: ${comparison.message}`, ['doctor'])],
     };
 
   const planned = rangesBy(comparison?.outcomes ?? [], (result) => result.planned.map(({ does }) => does));
@@ -132,7 +156,7 @@ export async function planMachineSettings(ws: Workspace): Promise<KindPlan> {
         summary: `Machine ${name}: ${does}`,
       }),
     ),
-    waits: [...(comparison === null ? [] : waitsOf(comparison)), ...(await networkWaits(ws))],
+    waits: [...(comparison === null ? [] : waitsOf(comparison)), ...(await swarmSettingWaits(ws))],
   };
 }
 
@@ -151,5 +175,5 @@ export async function applyMachineSettings(ws: Workspace, swarm: Swarm): Promise
 }
 
 export async function remainingSettings(ws: Workspace): Promise<readonly Wait[]> {
-  return (await digestOf(ws)) === '' ? networkWaits(ws) : ((await planMachineSettings(ws)).waits ?? []);
+  return (await digestOf(ws)) === '' ? swarmSettingWaits(ws) : ((await planMachineSettings(ws)).waits ?? []);
 }

@@ -2,6 +2,7 @@
 import { openPortsCommand } from '../../net/host-firewall.ts';
 import type { Verdict } from '../../planning/network/probes.ts';
 import type { CheckReport, ProbeResult } from '../../swarm/network/network-check.ts';
+import { AGENT_PORT, MESH_PORT } from '../../net/ports.ts';
 
 /** How to unblock a flow, for each cause. */
 const UNBLOCK_ADVICE: Readonly<Record<NonNullable<Verdict['closedBy']>, string>> = {
@@ -21,7 +22,12 @@ export function blockedFlowAdvice(blocked: readonly ProbeResult[]): string[] {
     if (closedBy !== 'host firewall') return [`${closedBy}: ${UNBLOCK_ADVICE[closedBy]}`];
     const ports = [...new Set(group.map(({ probe }) => `${probe.port}/${probe.kind === 'udp' ? 'udp' : 'tcp'}`))];
     const commands = ([null, 'ufw', 'firewalld'] as const).map((firewall) => openPortsCommand(firewall, ports));
-    return [`${closedBy}: ${UNBLOCK_ADVICE[closedBy]} with one of: ${commands.join('; or: ')}`];
+    const opening = `${UNBLOCK_ADVICE[closedBy]} with one of: ${commands.join('; or: ')}`;
+    // Docker's ports must not be open to every address.
+    const isDockers = group.some(({ probe }) => ![AGENT_PORT, MESH_PORT].includes(probe.port) && !probe.isInner);
+    const first =
+      'run belt network secure, which admits the current nodes and no other host. If the port stays closed, ';
+    return [`${closedBy}: ${isDockers ? first : ''}${opening}`];
   });
 }
 

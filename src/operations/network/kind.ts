@@ -1,10 +1,23 @@
-/** The clouds' firewall rules as a resource kind. The settings declare them, and the clouds are their record. */
+/**
+ * The firewall rules of the clouds and of existing servers as a resource kind. The settings and the nodes determine them,
+ * and the clouds and servers are their record.
+ */
 import { isDeepStrictEqual } from 'node:util';
 
+import { usesOwnServers } from '../../machines/driver-traits.ts';
+import type { Wait } from '../../planning/groups/observed-state.ts';
 import { compressNames } from '../../range/compress.ts';
+import { clusterExists } from '../../state/cluster.ts';
+import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import { hostRulesRecord } from '../../swarm/records/host-rules.ts';
+import type { UnreadFirewall } from '../../workspace/sync-firewalls.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
 import type { ApplyInput, KindInput, KindPlan, ResourceChange, ResourceKind } from '../declaration/resource-kind.ts';
+import { hasServers, NETWORK_CHECKS } from './problems.ts';
 
 const sync = () => import('../../workspace/sync-firewalls.ts');
+const servers = () => import('./server-rules.ts');
 
 const change = (name: string, what: string): ResourceChange => ({
   kind: 'firewall',
@@ -13,11 +26,26 @@ const change = (name: string, what: string): ResourceChange => ({
   summary: `Firewall${name === 'all' ? '' : ` in ${name}`}: ${what}`,
 });
 
-async function plan({ ws, unavailable }: KindInput): Promise<KindPlan> {
+const waitFor = ({ place, why }: UnreadFirewall): Wait => ({
+  group: null,
+  why: `The firewall on ${place} cannot be compared with the settings: ${why}`,
+  forMs: null,
+  next: 'belt apply',
+});
+
+function hasSwarmOnServers(ws: Workspace): boolean {
+  if (!clusterExists(ws.home, ws.clusterName)) return false;
+  const { files, state } = ws.cluster();
+  const hasOwn = Object.values(state.machines).some(({ driver }) => usesOwnServers(driver));
+  return hasOwn && agentCacheIn(files.folder).managers.length > 0;
+}
+
+async function planClouds({ ws, unavailable }: KindInput): Promise<KindPlan> {
   const { compareFirewalls, hasFirewalls } = await sync();
   if (!hasFirewalls(ws)) return { changes: [] };
 
-  const changes = (await compareFirewalls(ws, unavailable)).flatMap(({ region, added, removed }) => [
+  const { changes: rules, unread } = await compareFirewalls(ws, unavailable);
+  const changes = rules.flatMap(({ region, added, removed }) => [
     ...added.map((rule) => change(region, `open ${rule}`)),
     ...removed.map((rule) => change(region, `close ${rule}`)),
   ]);
@@ -26,32 +54,61 @@ async function plan({ ws, unavailable }: KindInput): Promise<KindPlan> {
   const open = await (await import('../../workspace/network/open-nodes.ts')).readOpenNodes(ws, state);
   if (!isDeepStrictEqual(open, state.openNodes))
     changes.push(change('all', `open the service ports on ${compressNames(open) || 'no node'}`));
-  return { changes };
+  return { changes, waits: unread.map(waitFor) };
+}
+
+async function plan(input: KindInput): Promise<KindPlan> {
+  const clouds = await planClouds(input);
+  if (!hasSwarmOnServers(input.ws)) return clouds;
+  return { ...clouds, changes: [...clouds.changes, ...(await (await servers()).planServerRules(input.ws))] };
 }
 
 async function check({ ws, unavailable, changes }: ApplyInput): Promise<void> {
-  if (!changes.own) return;
+  const { compareFirewalls, confirmFirewallChanges, hasFirewalls } = await sync();
+  if (changes.own && hasFirewalls(ws))
+    await confirmFirewallChanges(ws, (await compareFirewalls(ws, unavailable)).changes);
+}
 
-  const { compareFirewalls, confirmFirewallChanges } = await sync();
-  await confirmFirewallChanges(ws, await compareFirewalls(ws, unavailable));
+async function followNodes(ws: Workspace, swarm: Swarm): Promise<void> {
+  if (hasServers(swarm)) await (await import('../hosts/host-rules.ts')).syncHostRules(ws, swarm);
+}
+
+/** Changes the regions that answer. {@link remaining} reports the others. */
+async function finish({ ws, changes }: ApplyInput): Promise<void> {
+  const { hasFirewalls, syncFirewalls } = await sync();
+  if (changes.own && hasFirewalls(ws)) await syncFirewalls(ws, { toleratesOutages: true });
+}
+
+/** Compares again only if a firewall was changed or could not be read. */
+async function remaining(input: ApplyInput): Promise<readonly Wait[]> {
+  if (!input.changes.own && !input.hasWaits) return [];
+
+  const { changes, waits = [] } = await planClouds(input);
+  const left = changes.map(({ summary }): Wait => ({ group: null, why: summary, forMs: null, next: 'belt apply' }));
+  return [...waits, ...left];
 }
 
 export const firewallRules: ResourceKind = {
   name: 'firewall rules',
   schema: null,
-  records: [],
+  records: [hostRulesRecord],
   plan,
-  // Last, because the new rules may block this computer.
-  apply: { check, finish: async ({ ws, changes }) => void (changes.own && (await (await sync()).syncFirewalls(ws))) },
+  // The clouds' rules change last, because they may block this computer.
+  apply: { check, afterGroups: ({ ws }, swarm) => followNodes(ws, swarm), finish, remaining },
   describe: null,
-  backup: null,
+  backup: { omits: [hostRulesRecord] },
   restore: null,
   removal: null,
-  detach: null,
+  detach: async (_ws, swarm) => (hasServers(swarm) ? (await servers()).describeRemainingRules(swarm) : []),
   lastingKeys: null,
   release: null,
   beforeRemoval: null,
-  afterNodesChanged: null,
-  duties: [],
-  problems: [],
+  afterNodesChanged: { isUsed: async (swarm) => hasServers(swarm), repair: followNodes },
+  duties: [
+    {
+      name: "the servers' firewall rules",
+      run: async (ws) => (hasSwarmOnServers(ws) ? (await servers()).catchUpServerRules(ws) : null),
+    },
+  ],
+  problems: NETWORK_CHECKS,
 };

@@ -41,6 +41,8 @@ import { admitWith, NO_INTENT } from '../lifecycle/admit.ts';
 import type { Report } from '../../machines/progress.ts';
 import { logInAhead } from '../../workspace/access/log-in-ahead.ts';
 import { shareEarly } from '../../workspace/shared-state.ts';
+import { syncHostRules } from '../hosts/host-rules.ts';
+import { secureFirstManager } from '../hosts/secure-hosts.ts';
 
 export interface FormRequest {
   readonly topology: Topology;
@@ -86,10 +88,16 @@ export async function formSwarm(ws: Workspace, request: FormRequest): Promise<Ou
   return await withFormPlan(ws, request, {
     async run({ ws: leased, access, planned: { steps, plan }, open, report, wrapUp }) {
       const { swarm } = access;
-      const { bootstrap, init, join, end } = formWork(access, plan, {
+      const {
+        bootstrap,
+        init: start,
+        join,
+        end,
+      } = formWork(access, plan, {
         report,
         admit: admitWith(leased, () => NO_INTENT),
       });
+      const init = (): Promise<void> => secureFirstManager(leased, access, plan.first).then(start);
       const leave: Action = ({ on }) => discardLostSwarm(leased, swarm, on);
       const actions = { leave, open, bootstrap, init, join, drain: drainManagersAction(leased, swarm) };
       await runPlan(leased, { steps, actions, managers: null, journal: { swarm, except: BEFORE_JOURNAL } });
@@ -97,7 +105,9 @@ export async function formSwarm(ws: Workspace, request: FormRequest): Promise<Ou
       const outcomes = await end();
       if (!hasEngines(access, plan.managers)) return outcomes;
       const confirming = confirmEngines(leased, access, outcomes, { report, hasManagers: true });
-      return (await together(confirming, wrapUp()))[0];
+      const [confirmed] = await together(confirming, wrapUp());
+      await syncHostRules(leased, swarm);
+      return confirmed;
     },
     joined: () => request.names,
   });
@@ -117,15 +127,16 @@ export async function formInRound(ws: Workspace, request: FormRequest, round: Fo
         });
 
       const work = formWork(access, plan, { report, admit: admitWith(leased, () => NO_INTENT) }, installer);
+      const start = (): Promise<void> => secureFirstManager(leased, access, plan.first).then(work.init);
       // A round has no steps for firewall rules and bootstrapping, so its `init` includes both.
       const init = async (): Promise<void> => {
         if (plan.begun || unprepared(access, plan.managers).length > 0) {
           for (const action of [open, work.bootstrap]) await action();
-          if (!plan.begun) await work.init();
+          if (!plan.begun) await start();
           return;
         }
         // Bootstrapped managers are reachable already, and only their joins need the rules.
-        await together(open(), work.bootstrap().then(work.init));
+        await together(open(), work.bootstrap().then(start));
       };
       const join: Action = async (step, reportFailure) => {
         const joining = work.join(step, reportFailure);
@@ -247,6 +258,6 @@ function networkAdvice({ plan: { kind, mtu }, why }: ClusterPlan, managers: read
   if (kind === 'mesh') return [`Engines will connect over a WireGuard mesh: ${why}`, option];
   if (needsOverlayMtu({ kind, mtu })) return [option];
   return managers.some(({ driver }) => usesOwnServers(driver))
-    ? ['Engines will connect by private addresses. To be able to restore onto other hosts, set network: mesh.']
+    ? [`Engines will connect without encryption (${why}). belt admits only the nodes to Docker's swarm ports.`]
     : [];
 }

@@ -16,6 +16,8 @@ import { guardFirstManagers } from '../hosts/notice-swarm.ts';
 import { requireDockerManagers } from '../../swarm/nodes/docker-managers.ts';
 import { refuseNewSwarm } from '../backup-store/restore-marker.ts';
 import { ruleOutSwarm } from '../../workspace/inventory/rule-out-swarm.ts';
+import { syncHostRules } from '../hosts/host-rules.ts';
+import { secureFirstManager } from '../hosts/secure-hosts.ts';
 
 /**
  * Makes `name` the first manager. `discardLost` discards a lost swarm. Throws `refused` (other managers), `usage`
@@ -64,10 +66,12 @@ async function initFirstManager(
       await openPaths(ws, store, { managers: [machine.name] });
       return ws.during('form', 'initializing the swarm', null, async (report) => {
         await needBootstrapped(access, [machine], report);
+        if (voters.length === 0) await secureFirstManager(ws, access, machine);
         const { already } = await init(access, machine, report);
         if (hasEngines(access, [machine])) {
           await warnAfterJoin(ws, access.swarm, [name]);
           await requireDockerManagers({ ...access, report }, [name]);
+          await syncHostRules(ws, access.swarm);
         }
         return { already: already || voters.length > 0 };
       });

@@ -33,6 +33,8 @@ import {
 import { restoreAvailability, healthBaseline, previouslyDrained } from './upgrade-actions.ts';
 import { AGENT_STEPS } from './pending-changes.ts';
 import { parseParallel, awaitRecovery } from './upgrade-nodes.ts';
+import { syncHostRules } from '../hosts/host-rules.ts';
+import { requireMeshPort } from '../hosts/mesh-port.ts';
 
 /** The bootstrap steps that a machine needs for the migration. */
 const STEPS = [...AGENT_STEPS, 'mesh'];
@@ -116,7 +118,14 @@ async function prepare(
   });
   const actions = actionsOf(ws, context, target, failing);
   const warnings = steps.length === 0 ? [] : baselineWarnings(failing);
-  return { action, subject: names, keeps: keptBaseline(failing), steps, fleet, warnings, question: null, actions };
+  const atStart = async (): Promise<void> => {
+    const [hub, ...others] = await machinesOf(ws, open.store, names);
+    // Docker's ports are open outside the mesh from the first step on.
+    if (to === 'private') await syncHostRules(ws, access.swarm, 'install');
+    else if (hub !== undefined && network.kind !== 'mesh') await requireMeshPort(ws, { hub, others });
+  };
+  const keeps = keptBaseline(failing);
+  return { action, subject: names, keeps, steps, fleet, warnings, question: null, actions, atStart };
 }
 
 const machinesOf = (ws: Workspace, store: StateStore, names: readonly string[]): Promise<readonly Machine[]> =>

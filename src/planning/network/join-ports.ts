@@ -3,8 +3,8 @@ import type { Machine } from '../../machines/machine.ts';
 import { isIpv4, joinHostPort } from '../../net/addresses.ts';
 import { isPrivate } from '../../net/cidr.ts';
 import { AGENT_PORT, ENGINE_PORT, GOSSIP_PORT, MESH_PORT, SSH_PORT, SWARM_PORT } from '../../net/ports.ts';
-import type { Peerings } from './place.ts';
-import { ownAddress } from './reach.ts';
+import { type Peerings, placeOf } from './place.ts';
+import { ownAddress, reach } from './reach.ts';
 import { routeTo } from './route.ts';
 
 export interface JoinLayout {
@@ -92,9 +92,17 @@ export function describeClosed(closed: readonly JoinFlow[]): string[] {
   return [...pairs].map(([pair, flows]) => `${pair} on ${portsOf(flows).join('/tcp, ')}/tcp`);
 }
 
-/** The address from which a flow arrives. Null if it is unknown, as behind a router that belt has no record of. */
-export const sourceOf = ({ from, to, host }: JoinFlow): string | null =>
-  host === to.privateIpv4 ? ownAddress(from) : from.publicIpv4;
+/** The datagrams that show whether the mesh's port is open: from `hub` to each of the others, and back. */
+export function meshProbes(hub: Machine, others: readonly Machine[], peerings: Peerings): JoinFlow[] {
+  const probe = (from: Machine, to: Machine): JoinFlow[] => {
+    const route = reach(placeOf(from, 'machine', true), placeOf(to, 'machine', true), peerings);
+    // A machine behind NAT opens its tunnels itself.
+    if (route.via === null || !isIpv4(route.address) || (isPrivate(route.address) && from.privateIpv4 === null))
+      return [];
+    return [{ from, to, host: route.address, port: MESH_PORT }];
+  };
+  return others.flatMap((other) => [...probe(hub, other), ...probe(other, hub)]);
+}
 
 /** Every port that nodes open to each other, including the UDP ports that no probe can check. */
 export function nodePorts(uses: { readonly mesh: boolean; readonly dataPathPort: number | null }): string[] {

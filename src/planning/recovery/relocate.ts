@@ -7,6 +7,7 @@ import type { BackupNode } from '../../schemas/backup-state.ts';
 import type { DataEntry } from '../volumes/copies.ts';
 import { inheritAddresses } from './recreate-plan.ts';
 import type { SavedSwarm } from './restore-machines.ts';
+import { chooseMeshSubnet, meshAddressAt } from '../../net/mesh-subnet.ts';
 
 interface Copy {
   readonly name: string;
@@ -126,4 +127,24 @@ export function relocateNetwork<B extends SavedSwarm>(
   }
   owners.set(docker.facts.address, first);
   return { ...moved, agents: { ...moved.agents, mesh: { ...mesh, kept: [...owners] } } };
+}
+
+/**
+ * The mesh's subnet for servers with these addresses. A rerun must get the same one, although the servers have addresses in
+ * it by then.
+ */
+function meshSubnetFor(clusterId: string, addresses: readonly string[]): string {
+  const usual = chooseMeshSubnet(clusterId, []) as string;
+  const others = addresses.filter((address) => !contains(requireCidr(usual), requireCidr(address)));
+  if (chooseMeshSubnet(clusterId, others) === usual) return usual;
+  // Docker allocates its overlay networks from the start of 10.0.0.0/8.
+  return chooseMeshSubnet(clusterId, [usual, '10.0.0.0/16']) as string;
+}
+
+/** Rewrites the backup of a swarm without the mesh, so that the manager `first` restores it inside one. */
+export function intoMesh<B extends SavedSwarm>(saved: B, first: string, serverAddresses: readonly string[]): B {
+  const subnet = meshSubnetFor(saved.agents.clusterId, serverAddresses);
+  const address = meshAddressAt(subnet, 1) as string;
+  const docker = saved.docker && { ...saved.docker, facts: { ...saved.docker.facts, address } };
+  return { ...saved, agents: { ...saved.agents, mesh: { subnet, kept: [[address, first]] } }, docker };
 }

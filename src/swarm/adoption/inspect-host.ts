@@ -82,6 +82,8 @@ export interface InspectedHost {
   /** The requested probes that got no answer. */
   readonly closed: readonly Probe[];
   readonly firewall: HostFirewall;
+  /** Whether belt's own rules, or those of the mesh, close Docker's ports to strangers. */
+  readonly isRestricted: boolean;
   /** Empty unless they were requested. */
   readonly rules: FirewallRules;
   /** Null unless they were requested, and the host is a manager with quorum. */
@@ -141,6 +143,7 @@ export async function inspectHost(
     addresses: (facts.get('addresses') ?? '').split(' ').filter((one) => parseAddress(one) !== null),
     closed: probes.filter(isClosed),
     firewall: (['ufw', 'firewalld'] as const).find((one) => one === facts.get('firewall')) ?? null,
+    isRestricted: facts.has('restricted'),
     rules: { iptables: linesOf('iptables'), ip6tables: linesOf('ip6tables'), zone: linesOf('zone') },
     lists: nodes && services && { nodes, services },
   };

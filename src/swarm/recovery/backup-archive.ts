@@ -48,6 +48,8 @@ export interface FullBackup {
   readonly isScheduled?: true;
   /** Set by a restore onto new servers, and never stored: the Docker IDs of all former nodes. */
   readonly replaced?: readonly string[];
+  /** Set if a restore gives Docker a mesh address in place of the saved one. It is never stored. */
+  readonly entersMesh?: boolean;
   /** Set by a restore, and never stored: the certificates that were revoked after this backup. */
   readonly revokedLater?: readonly Revoked[];
 }

@@ -206,7 +206,7 @@ export async function takeBack({ access, machines, report }: StepContext, names:
 async function seat(
   { connections, signal }: SwarmAccess,
   target: Machine,
-  { agents, docker, replaced }: FullBackup,
+  { agents, docker, replaced, entersMesh }: FullBackup,
   { remade, doubtful }: { readonly remade: readonly string[]; readonly doubtful: readonly VolumeCopy[] },
   report: Report,
 ): Promise<string[] | null> {
@@ -219,7 +219,7 @@ async function seat(
     subnet: agents.mesh?.subnet ?? null,
     gone: replaced ?? gone,
     doubtful,
-    isMoved: replaced !== undefined && agents.mesh === null,
+    isMoved: entersMesh === true || (replaced !== undefined && agents.mesh === null),
   };
   await using connection = await connections.connect(target, signal);
   return await putSwarm(connection, target, seating, signal);

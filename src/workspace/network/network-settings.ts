@@ -6,11 +6,13 @@ import { DATA_PATH_PORT } from '../../net/ports.ts';
 import { parsePorts } from '../../planning/network/open-ports.ts';
 import type { Peerings } from '../../planning/network/place.ts';
 import type { RuleSettings } from '../../planning/network/rules.ts';
+import type { AddressSelectors } from '../../planning/network/kind.ts';
 
 export interface NetworkSettings {
   readonly network: 'auto' | 'private' | 'mesh';
   readonly rules: RuleSettings;
   readonly peerings: Peerings;
+  readonly selectors: AddressSelectors;
 }
 
 /** Machines of the docker driver share one bridge, whatever their regions are. */
@@ -35,6 +37,10 @@ export function networkSettings({ top }: Pick<Settings, 'top'>): NetworkSettings
       nfs: top.nfs?.value === true,
     },
     peerings: top.peered_networks === undefined ? ONE_BRIDGE : peeringsOf(list(top.peered_networks.value)),
+    selectors: {
+      advertise: top.advertise_address?.value as string | undefined,
+      dataPath: top.data_path_address?.value as string | undefined,
+    },
   };
 }
 

@@ -11,15 +11,13 @@ export function grow(site) {
     expect(refused.stderr).toContain('already in a swarm');
   });
 
-  test('adds a worker and migrates to the mesh, despite kills', async () => {
+  test('migrates to the mesh and adds a worker, despite kills', async () => {
     const add = `swarm add --yes ${site.login('vps2')}`;
     const place = { folder: site.user.folder, env: site.user.env, listener: { ask: async () => true } };
     const request = { hosts: site.login('vps2') };
     expect((await previewAddServers(place, request)).steps).toContainEqual(expect.objectContaining({ do: 'join' }));
 
-    // The migration promotes the worker while it moves the only manager.
-    const isPromoted = async () => (await site.on('vps2', 'docker info -f {{.Swarm.ControlAvailable}}')) === 'true';
-    await site.killAt(add, [/pinned SSH/, /Bootstrapping/, isPromoted]);
+    await site.killAt(add, [/pinned SSH/, /Changing nodes/, /Bootstrapping/]);
     expect(await addServers(place, request)).toMatchObject({ added: ['vps2'] });
     expect(await site.json('swarm status')).toMatchObject({ network: { kind: 'mesh' } });
     await site.expectMatchingFile();

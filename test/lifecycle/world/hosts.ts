@@ -3,6 +3,7 @@ import { clock } from '../runtime/clock.ts';
 import { nodeOn } from './agents.ts';
 import { create, simulatedDriver } from './driver.ts';
 import { engineInfo, hasLeader } from './membership.ts';
+import { digestOf } from '../../../src/swarm/network/host-rules.ts';
 
 export const hostKeyOf = ({ uid }) => `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIA${uid.padEnd(42, 'A')}`;
 
@@ -23,11 +24,23 @@ export function inspectHost(world, machine) {
     node: machine.nodeId !== null && !machine.isDetached,
     'node-list': hasLeader(world, machine) && JSON.stringify(world.docker.nodes),
     'service-list': JSON.stringify(world.docker.services),
+    restricted: Boolean(machine.hostRules),
     end: true,
   };
   return Object.entries(facts)
     .flatMap(([name, value]) => (value ? `belt: ${name} ${value}` : []))
     .join('\n');
+}
+
+export function readHostRules({ hostRules: rules, listed }) {
+  const own = rules ? ['installed yes', `digest ${digestOf(rules)}`, `members ${rules.members.join(' ')}`] : [];
+  return [...own, `interfaces eth0=${listed.privateIpv4}`, 'end yes'].map((line) => `belt: ${line}\n`).join('');
+}
+
+export function writeHostRules(machine, script) {
+  const words = (name) => new RegExp(`^${name}='?([^'\\n]*)`, 'm').exec(script)[1].split(' ');
+  machine.hostRules = { ports: words('ports'), members: words('members') };
+  return '';
 }
 
 /** Simulated agents store no CA, so the event that loses a folder puts it into the world. */

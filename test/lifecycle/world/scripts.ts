@@ -4,12 +4,14 @@ import { memoize } from '../runtime/memoize.ts';
 import { copySwarm, putSwarm } from './backups.ts';
 import { manageController } from './controller.ts';
 import { ENGINE_ERRORS, restartEngine, startEngine } from './engine-states.ts';
-import { inspectHost, readAuthority } from './hosts.ts';
+import { inspectHost, readAuthority, readHostRules, writeHostRules } from './hosts.ts';
 import { forceNewCluster, leaveSwarm } from './membership.ts';
 import { ShellExit } from './shell-exit.ts';
 
 const SCRIPTS = {
   'adoption/inspect.sh': ({ world, machine }) => inspectHost(world, machine),
+  'firewall/read.sh': ({ machine }) => readHostRules(machine),
+  'firewall/write.sh': ({ machine, script }) => writeHostRules(machine, script),
   'adoption/authority.sh': ({ world, machine }) => readAuthority(world, machine),
   'adoption/authorize.sh': ({ machine, script }) => {
     machine.hasKey = /^action='?add/m.test(script);
@@ -18,7 +20,7 @@ const SCRIPTS = {
   'bootstrap/own-config.sh': () => '\n\n\n',
   'bootstrap/take-away.sh': ({ world, machine }) => {
     leaveSwarm(world, machine);
-    return Object.assign(machine, { hasAgent: false, nodeId: null }) && '';
+    return Object.assign(machine, { hasAgent: false, nodeId: null, hostRules: null }) && '';
   },
   'adoption/unlabel.sh': () => '',
   'engine/set-swarm-aside.sh': () => '',

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { chooseKind } from '../../../src/planning/network/kind.ts';
+import { chooseKind, decideNetwork, placedMachine } from '../../../src/planning/network/kind.ts';
 
 const at = (network: string | null, hasEngine = true, datacenter = 'azure:west') => {
   const [driver = ''] = datacenter.split(':');
@@ -37,4 +37,45 @@ test.each([
   ['private', [at('ec2:a'), at('ec2:b')], 'private', 'network: private'],
 ] as const)('%s over %j: %s', (requested, places, kind, reason) => {
   expect(chooseKind(requested, places, [['ec2:a', 'vpn']])).toEqual({ kind, why: reason });
+});
+
+const SELECTORS = { advertise: undefined, dataPath: undefined };
+const server = (name, addresses, selectors = {}) => {
+  const machine = { name, driver: 'generic', network: 'generic:default', datacenter: 'generic:generic' };
+  const own = { publicIpv4: null, privateIpv4: null, ...addresses };
+  return placedMachine({ ...machine, ...own }, true, { ...SELECTORS, ...selectors });
+};
+const rented = (name) => server(name, { publicIpv4: '203.0.113.1' });
+const BOTH = { publicIpv4: '203.0.113.1', privateIpv4: '10.0.0.1' };
+const inLan = (name) => server(name, BOTH);
+
+test.each([
+  ['one public server', { joiners: [rented('a')] }, 'private'],
+  ['two public servers', { joiners: [rented('a'), rented('b')] }, 'mesh'],
+  ['a public server beside a private one', { joiners: [inLan('a'), rented('b')] }, 'mesh'],
+  ['servers with private addresses', { joiners: [inLan('a'), inLan('b')] }, 'private'],
+  ['a private_address that is public', { joiners: [inLan('a'), server('b', { privateIpv4: '203.0.113.2' })] }, 'mesh'],
+  ['advertise_address: public', { joiners: [inLan('a'), server('b', BOTH, { advertise: 'public' })] }, 'mesh'],
+  ['data_path_address: public', { joiners: [inLan('a'), server('b', BOTH, { dataPath: 'public' })] }, 'mesh'],
+  [
+    "the user's own VPN",
+    { joiners: ['a', 'b'].map((name) => server(name, { publicIpv4: '203.0.113.1' }, { advertise: 'wg0' })) },
+    'private',
+  ],
+  ['network: private', { configured: 'private', joiners: [rented('a'), rented('b')] }, 'private'],
+  ['a running public server alone', { current: 'private', nodes: [rented('a')] }, 'private'],
+  ['its first joiner', { current: 'private', nodes: [rented('a')], joiners: [inLan('b')] }, 'migrates'],
+  ['its invitation', { current: 'private', nodes: [rented('a')], unknownJoiners: 1 }, 'migrates'],
+  ['a public joiner', { current: 'private', nodes: [inLan('a'), inLan('b')], joiners: [rented('c')] }, 'migrates'],
+  ['an invitation to a private swarm', { current: 'private', nodes: [inLan('a')], unknownJoiners: 1 }, 'private'],
+  ['an exposed swarm', { current: 'private', nodes: [rented('a'), rented('b')], joiners: [rented('c')] }, 'exposed'],
+  ['the same by choice', { configured: 'private', current: 'private', nodes: [rented('a'), rented('b')] }, 'private'],
+  ['a running mesh', { current: 'mesh', nodes: [inLan('a')], joiners: [inLan('b')] }, 'mesh'],
+])('decides for %s', (_title, swarm, expected) => {
+  const defaults = { configured: 'auto', current: null, nodes: [], joiners: [], peerings: [] };
+  expect(decideNetwork({ ...defaults, ...swarm })).toMatchObject({
+    kind: ['mesh', 'migrates'].includes(expected) ? 'mesh' : 'private',
+    migrates: expected === 'migrates',
+    isExposed: expected === 'exposed',
+  });
 });

@@ -5,7 +5,7 @@ import {
   joinFlows,
   nodePorts,
   plannedMachine,
-  sourceOf,
+  meshProbes,
 } from '../../../src/planning/network/join-ports.ts';
 import { addressBehindNat } from '../../../src/planning/network/reach.ts';
 import { machineAt, routeTo } from '../../../src/planning/network/route.ts';
@@ -75,13 +75,20 @@ describe('joinFlows', () => {
     ]);
   });
 
-  test('uses the public address that an engine advertises, and the source that it sees', () => {
+  test('uses the public address that an engine advertises', () => {
     const flows = joinFlows({ ...layout, managers: [{ machine: a, dockerAddress: '203.0.113.1' }] });
     const toManager = flows.filter(({ to }) => to === a);
-    expect(toManager.map((flow) => [sourceOf(flow), flow.host, flow.port])).toEqual([
-      ['10.0.0.2', '10.0.0.1', 2378],
-      ['203.0.113.2', '203.0.113.1', 2377],
+    expect(toManager.map((flow) => [flow.host, flow.port])).toEqual([
+      ['10.0.0.1', 2378],
+      ['203.0.113.1', 2377],
     ]);
+  });
+
+  test("probes the mesh's port in both directions, except towards a machine behind NAT", () => {
+    const hub = { ...a, privateIpv4: null };
+    const hostsOf = (other) => meshProbes(hub, [other], []).map(({ host }) => host);
+    expect(hostsOf({ ...b, privateIpv4: null })).toEqual(['203.0.113.2', '203.0.113.1']);
+    expect(hostsOf({ ...b, publicIpv4: null })).toEqual(['203.0.113.1']);
   });
 
   test("requires none of Docker's ports over the mesh", () => {

@@ -8,7 +8,13 @@ import { isIpv4, joinHostPort } from '../../../net/addresses.ts';
 import { hostEntry, type NamedHost } from '../../../planning/adoption/host-entry.ts';
 import type { WantedData } from '../../../planning/backups/coverage.ts';
 import { orderManagers, formerManagers } from '../../../planning/recovery/recreate-plan.ts';
-import { isDockerInMesh, type Relocation, relocate, relocateNetwork } from '../../../planning/recovery/relocate.ts';
+import {
+  intoMesh,
+  isDockerInMesh,
+  type Relocation,
+  relocate,
+  relocateNetwork,
+} from '../../../planning/recovery/relocate.ts';
 import { describeData } from '../../../planning/volumes/copies.ts';
 import { listSome } from '../../../planning/volumes/messages.ts';
 import { compressNames } from '../../../range/compress.ts';
@@ -29,6 +35,11 @@ import { SSH_PORT } from '../../../net/ports.ts';
 import { loadBalancers } from '../../load-balancers/kind.ts';
 import type { Succession } from '../../../planning/lifecycle/succession.ts';
 import { planSuccession } from '../../lifecycle/succession.ts';
+import { configData } from '../../../config/config-file.ts';
+import { valueAt } from '../../../input/yaml-edit.ts';
+import type { SwarmNetwork } from '../../../planning/network/kind.ts';
+import { networkDecision } from '../../../workspace/network/network-decision.ts';
+import { machinesFor } from '../../hosts/check-ports.ts';
 
 export interface OntoPlan {
   readonly inputs: RestoreInputs;
@@ -131,6 +142,21 @@ async function movedBackup(
   return { ...moved, agents: { ...moved.agents, nodes: [...nodes] }, data, replaced };
 }
 
+/** The operator's own `network`. A folder that is recreated for cloud machines without a mesh gets `network: private`. */
+export function savedNetworkSetting({ folder }: FullBackup): SwarmNetwork['configured'] {
+  const value = valueAt(configData({ name: 'config.yml', content: folder?.config ?? '' }), ['network']);
+  return value === 'private' || value === 'mesh' ? value : 'auto';
+}
+
+/** Why these servers require the mesh, or null. */
+async function whyMesh(ws: Workspace, saved: FullBackup, entries: readonly NamedHost[]): Promise<string | null> {
+  if (saved.docker === null) return null;
+
+  const change = { configured: savedNetworkSetting(saved), current: 'private', nodes: [] } as const;
+  const { migrates, why } = await networkDecision(ws, { ...change, joiners: await machinesFor(ws, entries) });
+  return migrates ? why : null;
+}
+
 /** Load balancers and healing require groups. */
 const withoutGroups = (setup: ClusterSetup): ClusterSetup => ({
   ...setup,
@@ -168,8 +194,14 @@ export async function planOnto(ws: Workspace, request: RestoreRequest, saved: Re
     clusterId,
   );
   const proxy = await proxyFor(ws, hosts);
-  const isMesh = docker === null ? agents.mesh !== null : isDockerInMesh(saved.backup);
-  await requireConnected(ws, { hosts, entries, isMesh, isTunneled: proxy !== undefined });
+  const wasInMesh = docker === null ? agents.mesh !== null : isDockerInMesh(saved.backup);
+  const meshReason = wasInMesh ? null : await whyMesh(ws, saved.backup, entries);
+  await requireConnected(ws, {
+    hosts,
+    entries,
+    isMesh: wasInMesh || meshReason !== null,
+    isTunneled: proxy !== undefined,
+  });
 
   const notes = [
     ...entries.map(({ address, name }) => `${address} becomes ${name}, and gets that host name.`),
@@ -188,7 +220,13 @@ export async function planOnto(ws: Workspace, request: RestoreRequest, saved: Re
     restored: saved.wanted.map(({ node }) => node),
   });
 
-  const backup = await movedBackup(saved.backup, relocation, entries[0] as NamedHost);
+  const first = entries[0] as NamedHost;
+  let backup = await movedBackup(saved.backup, relocation, first);
+  if (meshReason !== null) {
+    const addresses = hosts.flatMap(({ facts }) => facts.addresses);
+    backup = { ...intoMesh(backup, first.name, addresses), entersMesh: true };
+    notes.push(`The restored swarm uses the WireGuard mesh, because ${meshReason}.`);
+  }
   if (agents.mesh !== null && backup.agents.mesh === null)
     notes.push(
       'The backup is from an unfinished network migration, and Docker was outside the mesh. The restored swarm has no mesh.',

@@ -26,16 +26,12 @@ import { configure } from '../../../hosts/host-list.ts';
 import { authorizeHosts } from '../../../hosts/new-hosts.ts';
 import { claimHosts } from '../../../machines/claim-hosts.ts';
 import type { Restore } from '../context.ts';
-import type { OntoPlan } from '../plan-onto.ts';
+import { type OntoPlan, savedNetworkSetting } from '../plan-onto.ts';
 
-/**
- * A folder that is recreated for cloud machines without a mesh gets `network: private`. `belt swarm add` would take
- * that for the user's choice, and leave the traffic between public addresses unencrypted.
- */
+/** Later commands would take a recreated folder's `network: private` for the operator's choice of unencrypted traffic. */
 async function resetNetworkSetting(ws: Workspace, { inputs: { backup } }: OntoPlan): Promise<void> {
-  const config = configData({ name: 'config.yml', content: backup.folder?.config ?? '' });
-  const configured = valueAt(config, ['network']) ?? 'auto';
-  if (backup.agents.mesh === null && configured === 'auto') await configure(ws, { network: undefined });
+  const hadMesh = backup.agents.mesh !== null && backup.entersMesh !== true;
+  if (!hadMesh && savedNetworkSetting(backup) === 'auto') await configure(ws, { network: undefined });
 }
 
 /** Records the servers in place of the former machines, which are not contacted. Safe to rerun. */

@@ -18,12 +18,24 @@ import { runAll } from '../../../../concurrency/run-all.ts';
 import { throwFailure } from '../../../../machines/outcome-error.ts';
 import { type DueSetup, dueSetups, recordSetups, requireSetup } from '../../../lifecycle/set-up.ts';
 import { restoreGroups, savedGroups } from '../../restore-groups.ts';
+import { closeSwarmPorts, syncHostRules } from '../../../hosts/host-rules.ts';
 
 export async function runMachineStep(stage: SwarmStage, step: Step | null): Promise<void> {
   const action = step && stage.waitingActions[step.do];
   assert(step && action, 'a step on machines has an action');
-  if (step.do === 'restore') await commitGeneration(stage);
+  if (step.do === 'restore') {
+    await closePortsOfFirstManager(stage);
+    await commitGeneration(stage);
+  }
   await action(step, () => undefined);
+}
+
+/** Surviving workers keep the rules that they have, or the lack of them. */
+async function closePortsOfFirstManager(stage: SwarmStage): Promise<void> {
+  const { ws, plan, session } = stage;
+  const first = session.machines.get(plan.target.name);
+  if (first === undefined || session.access.cluster.mesh === true || plan.rejoining.length > 0) return;
+  await attempt(stage, "close Docker's ports", () => closeSwarmPorts(ws, [first]));
 }
 
 /** A setup may mount the file systems that the data belongs on. The other machines get theirs when they are admitted. */
@@ -111,10 +123,12 @@ export async function activateManagers({ ws, work, session, findings }: SwarmSta
   findings.nodes = { ...nodes, joined: await confirmEngines(ws, access, nodes.joined, { report, hasManagers: false }) };
 }
 
-export async function endSwarmStage({ ws, plan, session, transfers, findings }: SwarmStage): Promise<void> {
+export async function endSwarmStage(stage: SwarmStage): Promise<void> {
+  const { ws, plan, session, transfers, findings } = stage;
   const { swarm } = session.access;
   const { journal = [], takenAt } = plan.backup.agents;
   await transfers.discardRest();
+  await attempt(stage, "update the servers' firewall rules", () => syncHostRules(ws, swarm, 'repair'));
 
   const survivors = [...plan.rejoining, ...plan.silent].filter((name) => !plan.bare.includes(name));
   await endLostOperations(swarm, journal, { survivors, now: ws.ports.now() });

@@ -1,4 +1,4 @@
-/** Names what stops answering when a new server moves the swarm to the mesh. */
+/** Names what stops answering when the swarm moves to the mesh. */
 import { joinHostPort } from '../../net/addresses.ts';
 import { PROXY_SERVICE, siteOf } from '../../planning/domains/label.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';

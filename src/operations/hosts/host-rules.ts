@@ -1,0 +1,230 @@
+/**
+ * Closes Docker's swarm ports on existing servers to everything but the swarm's nodes. The mesh has its own rules.
+ *
+ * The rules are installed when belt starts a swarm, and by `belt network secure`. From then on the servers are their record:
+ * a swarm has rules if one of its servers does, so an interrupted command, a restore or a new adoption cannot lose track of
+ * them. Before machines join, the rules admit all of the cluster's machines, because joins overlap and machines pass Node.js
+ * to each other on port 2377. When the nodes have changed, the rules are narrowed to the nodes.
+ */
+import { hash } from 'node:crypto';
+
+import { within } from '../../concurrency/clock.ts';
+import { BeltError, cmd, type Outcome } from '../../errors.ts';
+import { usesOwnServers } from '../../machines/driver-traits.ts';
+import type { Machine } from '../../machines/machine.ts';
+import { outcomeError, throwFailure } from '../../machines/outcome-error.ts';
+import { dockerAddresses, memberList, recordedAddresses, swarmPorts } from '../../planning/network/members.ts';
+import { operatorAddress } from '../../planning/network/reach.ts';
+import { isAgentDown, isAgentReady } from '../../planning/nodes/liveness.ts';
+import { compressNames } from '../../range/compress.ts';
+import { expandRanges } from '../../range/expand.ts';
+import type { HostShell } from '../../swarm/adoption/inspect-host.ts';
+import type { NodeRow } from '../../swarm/client/nodes.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
+import {
+  digestOf,
+  type HostRules,
+  type InstalledRules,
+  readRules,
+  writeRules,
+} from '../../swarm/network/host-rules.ts';
+import { hostRulesRecord } from '../../swarm/records/host-rules.ts';
+import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
+import { networkSettings } from '../../workspace/network/network-settings.ts';
+import { engineSpec } from '../../workspace/swarm-session.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { machineShell, onHosts } from './host-shells.ts';
+
+const SCRIPT_MS = 60_000;
+/** How many servers are asked whether the swarm has rules. */
+const SAMPLE = 3;
+/** The record's digest while the rules admit machines that are not nodes. */
+const WIDENED = 'widened';
+
+/** A server on loopback is this computer. */
+export async function serversAmong(ws: WorkspaceView, machines: readonly Machine[]): Promise<Machine[]> {
+  if ((await engineSpec(ws)).kind === 'none') return [];
+  return machines.filter((one) => usesOwnServers(one.driver) && operatorAddress(one)?.startsWith('127.') !== true);
+}
+
+const machinesOf = (ws: WorkspaceView): Machine[] => Object.values(ws.cluster().state.machines);
+
+function onServers<T>(
+  ws: WorkspaceView,
+  servers: readonly Machine[],
+  act: (shell: HostShell) => Promise<T>,
+): Promise<Outcome<T>[]> {
+  return onHosts(ws, servers, (server) => {
+    const signal = within(SCRIPT_MS, ws.signal);
+    return act(machineShell(ws, server, signal)).catch((error: unknown) => {
+      throw signal.aborted ? new BeltError('timeout', `Timed out waiting for ${server.name}`) : error;
+    });
+  });
+}
+
+const valuesOf = <T>(outcomes: readonly Outcome<T>[]): T[] => outcomes.flatMap((one) => (one.ok ? [one.value] : []));
+
+async function rulesFor(ws: WorkspaceView, addresses: readonly string[]): Promise<HostRules> {
+  const { dataPathPort, memberBlocks } = networkSettings(await ws.settings()).rules;
+  return { ports: swarmPorts(dataPathPort), members: memberList([...addresses, ...memberBlocks]) };
+}
+
+async function write(ws: WorkspaceView, servers: readonly Machine[], rules: HostRules): Promise<Outcome[]> {
+  return onServers(ws, servers, async (shell) => {
+    await writeRules(shell, rules).catch((cause: unknown) => {
+      if (!(cause instanceof BeltError) || cause.code !== 'remote_command') throw cause;
+      throw new BeltError(cause.code, `Failed to close Docker's ports with iptables: ${cause.message}`, { cause });
+    });
+    return undefined;
+  });
+}
+
+/** Installs the rules on the servers among `machines`, before Docker's swarm starts there. */
+export async function closeSwarmPorts(ws: WorkspaceView, machines: readonly Machine[]): Promise<void> {
+  const servers = await serversAmong(ws, machines);
+  if (servers.length === 0) return;
+
+  // A server that is restored may still have the addresses of the surviving nodes.
+  const installed = valuesOf(await onServers(ws, servers, (shell) => readRules(shell, { withMembers: true })));
+  const rules = await rulesFor(ws, [
+    ...installed.flatMap(({ members, addresses }) => [...members, ...addresses]),
+    ...[...machinesOf(ws), ...machines].flatMap(recordedAddresses),
+  ]);
+  throwFailure(await write(ws, servers, rules));
+}
+
+interface Members {
+  readonly rows: readonly NodeRow[];
+  readonly machines: readonly Machine[];
+  /** The managers come first. */
+  readonly running: readonly Machine[];
+  readonly down: readonly Machine[];
+}
+
+async function readMembers(ws: WorkspaceView, swarm: Swarm): Promise<Members> {
+  const { nodes: rows } = await swarm.cluster('cluster.nodes', {});
+  const managersFirst = rows.toSorted((a, b) => Number(b.role === 'manager') - Number(a.role === 'manager'));
+  const machines = managersFirst.flatMap(({ name }) => swarm.machine(name) ?? []);
+  const servers = await serversAmong(ws, machines);
+
+  const down = new Set(rows.filter(isAgentDown).map(({ name }) => name));
+  return {
+    rows,
+    machines,
+    running: servers.filter(({ name }) => !down.has(name)),
+    down: servers.filter(({ name }) => down.has(name)),
+  };
+}
+
+async function readSample(ws: WorkspaceView, { running }: Members): Promise<InstalledRules[]> {
+  const outcomes = await onServers(ws, running.slice(0, SAMPLE), (shell) => readRules(shell, { withMembers: true }));
+  return valuesOf(outcomes).filter(({ isInstalled }) => isInstalled);
+}
+
+/** If the swarm has rules, admits the joiners on every server, and installs the rules on them. Returns their failures. */
+export async function admitJoiners(ws: WorkspaceView, swarm: Swarm, joiners: readonly Machine[]): Promise<Outcome[]> {
+  if ((await serversAmong(ws, machinesOf(ws))).length === 0) return [];
+
+  const members = await readMembers(ws, swarm);
+  const sample = await readSample(ws, members);
+  if (sample.length === 0 && (await hostRulesRecord.value(swarm)).digest === null) return [];
+
+  const servers = await serversAmong(ws, joiners);
+  const own = valuesOf(await onServers(ws, servers, readRules));
+  const rules = await rulesFor(ws, [
+    ...sample.flatMap((one) => one.members),
+    ...[...sample, ...own].flatMap(({ addresses }) => addresses),
+    ...[...machinesOf(ws), ...joiners].flatMap(recordedAddresses),
+  ]);
+  await hostRulesRecord.merge(swarm, (record) => ({ ...record, digest: WIDENED }), ws.signal);
+
+  const isAdmitted = sample.length > 0 && sample.every(({ digest }) => digest === digestOf(rules));
+  const nodes = isAdmitted ? [] : members.running.filter(({ name }) => !servers.some((one) => one.name === name));
+  const outcomes = await write(ws, [...servers, ...nodes], rules);
+
+  // The update after the join tries these nodes again, and fails the command.
+  const failure = outcomeError(outcomes.slice(servers.length), 'opened to the new nodes');
+  if (failure !== null) ws.tell('network_refusal', failure.message);
+  return outcomes.slice(0, servers.length).filter(({ ok }) => !ok);
+}
+
+async function membersDigest(ws: WorkspaceView, { machines }: Members): Promise<string> {
+  const names = machines.map(({ name }) => name).sort();
+  return hash('sha256', JSON.stringify([names, await rulesFor(ws, machines.flatMap(recordedAddresses))])).slice(0, 16);
+}
+
+/** During a migration, some engines are outside the mesh. */
+async function isInMesh(swarm: Swarm): Promise<boolean> {
+  const { kind, phase = 'used' } = (await swarm.cluster('cluster.status', {})).network;
+  return kind === 'mesh' && phase === 'used';
+}
+
+export interface OutdatedRules {
+  /** The running servers that require an update, if the nodes or settings have changed since the last one. */
+  readonly changed: readonly string[];
+  /** The running servers that have missed the last update. */
+  readonly behind: readonly string[];
+}
+
+/** Compares the record with the nodes. It logs in nowhere. */
+export async function findOutdatedRules(ws: WorkspaceView, swarm: Swarm): Promise<OutdatedRules> {
+  const record = await hostRulesRecord.value(swarm);
+  if (record.digest === null || (await isInMesh(swarm))) return { changed: [], behind: [] };
+
+  const members = await readMembers(ws, swarm);
+  const running = members.running.map(({ name }) => name);
+  const missed = new Set(record.behind === '' ? [] : expandRanges([record.behind]));
+  return {
+    changed: record.digest === (await membersDigest(ws, members)) ? [] : running,
+    behind: running.filter((name) => missed.has(name)),
+  };
+}
+
+/** `follow` trusts the record, `repair` compares every server, and `install` also gives rules to a swarm that has none. */
+type SyncMode = 'follow' | 'repair' | 'install';
+
+async function isDue(ws: WorkspaceView, swarm: Swarm, members: Members, mode: SyncMode): Promise<boolean> {
+  if (mode === 'install') return true;
+  if (await isInMesh(swarm)) return false;
+  if ((await hostRulesRecord.value(swarm)).digest === null) return (await readSample(ws, members)).length > 0;
+  if (mode === 'repair') return true;
+
+  const { changed, behind } = await findOutdatedRules(ws, swarm);
+  return changed.length + behind.length > 0;
+}
+
+/**
+ * Makes every server admit exactly the nodes, and returns the servers that changed. Requires the lease, or it would shut out
+ * the machines that another command is joining. A server that is down is left for later. Throws if another one fails.
+ */
+export async function syncHostRules(ws: WorkspaceView, swarm: Swarm, mode: SyncMode = 'follow'): Promise<string[]> {
+  if ((await serversAmong(ws, machinesOf(ws))).length === 0) return [];
+  const members = await readMembers(ws, swarm);
+  if (members.running.length === 0 || !(await isDue(ws, swarm, members, mode))) return [];
+
+  const { rows, machines, running, down } = members;
+  const read = await onServers(ws, running, readRules);
+  const rules = await rulesFor(ws, [
+    ...machines.flatMap(recordedAddresses),
+    ...valuesOf(read).flatMap(({ addresses }) => addresses),
+    ...dockerAddresses(await readDockerNodes(swarm), new Set(rows.map(({ dockerId }) => dockerId))),
+  ]);
+
+  const wanted = digestOf(rules);
+  const outdated = running.filter((_, at) => read[at]?.ok === true && read[at].value.digest !== wanted);
+  const written = await write(ws, outdated, rules);
+
+  const failures = [...read, ...written].filter(({ ok }) => !ok);
+  const behind = compressNames([...down, ...failures].map(({ name }) => name));
+  const digest = await membersDigest(ws, members);
+  await hostRulesRecord.merge(swarm, () => ({ digest, behind }), ws.signal);
+
+  // A new leader does not know yet which nodes are down.
+  const ready = new Set(rows.filter(isAgentReady).map(({ name }) => name));
+  const failure = outcomeError(
+    failures.filter(({ name }) => ready.has(name)),
+    'updated',
+  );
+  if (failure !== null) throw new BeltError(failure.code, failure.message, { hint: cmd`belt network apply` });
+  return outdated.map(({ name }) => name);
+}

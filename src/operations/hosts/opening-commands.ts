@@ -1,0 +1,31 @@
+/** The commands that open ports in a server's own firewall. They name no node, so they stay right when the nodes change. */
+import { type Command, cmd } from '../../hint.ts';
+import type { Machine } from '../../machines/machine.ts';
+import { asUser, type HostFirewall, openPortsCommand } from '../../net/host-firewall.ts';
+import type { OwnLogin } from './host-shells.ts';
+
+interface Opening {
+  readonly firewall: HostFirewall;
+  readonly ports: readonly string[];
+  /** Also admit Docker's traffic from the mesh's interface. */
+  readonly usesMesh?: boolean;
+  /** The user's login, if the server lacks the cluster's key. */
+  readonly login?: OwnLogin | undefined;
+}
+
+/** An error lists the commands for this many servers. */
+const LISTED_MAX = 10;
+
+export function openingCommand({ name, sshUser }: Machine, { firewall, ports, usesMesh, login }: Opening): Command {
+  const script = asUser(sshUser, openPortsCommand(firewall, ports, usesMesh ? 'belt0' : undefined).split(' && '));
+  if (login === undefined) return cmd`belt exec ${name} -- ${script}`;
+
+  const { port, user, host } = login.host;
+  return cmd`ssh -p ${port} ${user}@${host} ${script}`;
+}
+
+/** Joins commands into one, for a hint. Empty if there are none. */
+export function allOf(commands: readonly Command[]): Command[] {
+  const [first, ...more] = commands.slice(0, LISTED_MAX);
+  return first === undefined ? [] : [more.reduce((all, next) => cmd`${all} && ${next}`, first)];
+}
