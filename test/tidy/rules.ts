@@ -294,13 +294,16 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
       'src/planning/volumes/',
     ],
   ],
-  ['src/planning/network/', ['src/errors.ts', 'src/net/', 'src/machines/']],
+  ['src/planning/network/', ['src/errors.ts', 'src/net/', 'src/machines/', 'src/range/']],
   ['src/planning/swarm/', PLANS],
   [
     'src/planning/machines/',
     [...PLANS, 'src/state/state.ts', 'src/state/deferred-entry.ts', 'src/state/stop-entry.ts'],
   ],
-  ['src/planning/recovery/', [...PLANS, 'src/net/cidr.ts', 'src/state/state.ts', 'src/state/deferred-entry.ts']],
+  [
+    'src/planning/recovery/',
+    [...PLANS, 'src/net/cidr.ts', 'src/net/mesh-subnet.ts', 'src/state/state.ts', 'src/state/deferred-entry.ts'],
+  ],
   ['src/certs/', ['src/net/addresses.ts', 'src/errors.ts']],
   ['src/ssh/', LOW],
   ['src/state/', [...LOW, 'src/certs/', 'src/schemas/restores.ts']],

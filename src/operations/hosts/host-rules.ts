@@ -9,7 +9,8 @@
 import { hash } from 'node:crypto';
 
 import { within } from '../../concurrency/clock.ts';
-import { BeltError, cmd, type Outcome } from '../../errors.ts';
+import { together } from '../../concurrency/together.ts';
+import { BeltError, cmd, failureIn, isBeltError, type Outcome } from '../../errors.ts';
 import { usesOwnServers } from '../../machines/driver-traits.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { outcomeError, throwFailure } from '../../machines/outcome-error.ts';
@@ -38,7 +39,7 @@ import { machineShell, onHosts } from './host-shells.ts';
 const SCRIPT_MS = 60_000;
 /** How many servers are asked whether the swarm has rules. */
 const SAMPLE = 3;
-/** The record's digest while the rules admit machines that are not nodes. */
+/** The record's digest while the rules may admit machines that are not nodes. */
 const WIDENED = 'widened';
 
 /** A server on loopback is this computer. */
@@ -72,7 +73,7 @@ async function rulesFor(ws: WorkspaceView, addresses: readonly string[]): Promis
 async function write(ws: WorkspaceView, servers: readonly Machine[], rules: HostRules): Promise<Outcome[]> {
   return onServers(ws, servers, async (shell) => {
     await writeRules(shell, rules).catch((cause: unknown) => {
-      if (!(cause instanceof BeltError) || cause.code !== 'remote_command') throw cause;
+      if (!isBeltError(cause, 'remote_command')) throw cause;
       throw new BeltError(cause.code, `Failed to close Docker's ports with iptables: ${cause.message}`, { cause });
     });
     return undefined;
@@ -168,10 +169,13 @@ export interface OutdatedRules {
 
 /** Compares the record with the nodes. It logs in nowhere. */
 export async function findOutdatedRules(ws: WorkspaceView, swarm: Swarm): Promise<OutdatedRules> {
-  const record = await hostRulesRecord.value(swarm);
-  if (record.digest === null || (await isInMesh(swarm))) return { changed: [], behind: [] };
+  const [record, isMesh, members] = await Promise.all([
+    hostRulesRecord.value(swarm),
+    isInMesh(swarm),
+    readMembers(ws, swarm),
+  ]);
+  if (record.digest === null || isMesh) return { changed: [], behind: [] };
 
-  const members = await readMembers(ws, swarm);
   const running = members.running.map(({ name }) => name);
   const missed = new Set(record.behind === '' ? [] : expandRanges([record.behind]));
   return {
@@ -203,11 +207,15 @@ export async function syncHostRules(ws: WorkspaceView, swarm: Swarm, mode: SyncM
   if (members.running.length === 0 || !(await isDue(ws, swarm, members, mode))) return [];
 
   const { rows, machines, running, down } = members;
-  const read = await onServers(ws, running, readRules);
+  const [read, listed] = await together(onServers(ws, running, readRules), readDockerNodes(swarm).catch(failureIn));
+  // Docker may require the update to regain its quorum. Without its list, no address can be dropped.
+  const others = isBeltError(listed)
+    ? (await readSample(ws, members)).flatMap((one) => one.members)
+    : dockerAddresses(listed, new Set(rows.map(({ dockerId }) => dockerId)));
   const rules = await rulesFor(ws, [
     ...machines.flatMap(recordedAddresses),
     ...valuesOf(read).flatMap(({ addresses }) => addresses),
-    ...dockerAddresses(await readDockerNodes(swarm), new Set(rows.map(({ dockerId }) => dockerId))),
+    ...others,
   ]);
 
   const wanted = digestOf(rules);
@@ -216,7 +224,7 @@ export async function syncHostRules(ws: WorkspaceView, swarm: Swarm, mode: SyncM
 
   const failures = [...read, ...written].filter(({ ok }) => !ok);
   const behind = compressNames([...down, ...failures].map(({ name }) => name));
-  const digest = await membersDigest(ws, members);
+  const digest = isBeltError(listed) ? WIDENED : await membersDigest(ws, members);
   await hostRulesRecord.merge(swarm, () => ({ digest, behind }), ws.signal);
 
   // A new leader does not know yet which nodes are down.

@@ -18,6 +18,10 @@ const exposure = (id: string, message: string): Problem => ({
   commands: [cmd`belt network secure`],
 });
 
+/** Whether engines reach each other outside the mesh. */
+const hasDirectTraffic = ({ network, managers, workers }: CheckContext['status']): boolean =>
+  network.kind !== 'mesh' && managers.length + workers.total > 1;
+
 async function readNodes({ swarm }: CheckContext) {
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   return nodes.flatMap(({ name }) => swarm.machine(name) ?? []);
@@ -26,7 +30,7 @@ async function readNodes({ swarm }: CheckContext) {
 const unencryptedCheck: ProblemCheck = {
   scopes: ['unencrypted-traffic'],
   async run({ ws, swarm, status, read }) {
-    if (!hasServers(swarm) || status.network.kind === 'mesh') return { problems: [] };
+    if (!hasServers(swarm) || !hasDirectTraffic(status)) return { problems: [] };
 
     const { networkDecision } = await import('../../workspace/network/network-decision.ts');
     const { isExposed, why } = await networkDecision(ws, { current: 'private', nodes: await read(readNodes) });
@@ -52,7 +56,7 @@ const exposedPortsCheck: ProblemCheck = {
 const hostRulesCheck: ProblemCheck = {
   scopes: ['host-rules'],
   async run({ ws, swarm, status, isThorough }) {
-    if (!hasServers(swarm) || status.network.kind === 'mesh') return { problems: [] };
+    if (!hasServers(swarm) || !(isThorough || hasDirectTraffic(status))) return { problems: [] };
 
     const { changed, behind } = await (await import('../hosts/host-rules.ts')).findOutdatedRules(ws, swarm);
     // The rules also differ while a command is adding nodes.

@@ -35,8 +35,18 @@ export async function catchUpServerRules(ws: Workspace): Promise<string | null> 
 export async function repairServerRules(ws: Workspace): Promise<string[]> {
   const { files, state } = ws.cluster();
   const servers = await serversAmong(ws, Object.values(state.machines));
-  if (servers.length === 0 || agentCache(files).managers.length === 0) return [];
-  return withLeasedSwarm(ws, (leased, swarm) => syncHostRules(leased, swarm, 'repair'));
+  if (servers.length === 0 || agentCache(files).network !== 'private') return [];
+
+  const changed = await withLeasedSwarm(ws, (leased, swarm) => syncHostRules(leased, swarm, 'repair')).catch(failureIn);
+  if (!isBeltError(changed)) return changed;
+  if (changed.code !== 'no_quorum') throw changed;
+
+  // Managers whose addresses have just been updated take some seconds to elect a leader.
+  ws.tell(
+    'network_refusal',
+    "The servers' firewall rules were not compared, because there is no quorum yet. Rerun the command.",
+  );
+  return [];
 }
 
 export async function describeRemainingRules(swarm: Swarm): Promise<string[]> {

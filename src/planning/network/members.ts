@@ -2,7 +2,12 @@
 import type { Machine } from '../../machines/machine.ts';
 import { type Cidr, contains, formatCidr, parseCidr, sizeOf } from '../../net/cidr.ts';
 import { GOSSIP_PORT, SWARM_PORT } from '../../net/ports.ts';
-import type { DockerNode } from '../tasks/workload.ts';
+
+interface DockerNode {
+  readonly id: string;
+  readonly address: string;
+  readonly labels: Readonly<Record<string, string>>;
+}
 
 /** A longer list is merged into blocks, because a packet is compared with each entry. */
 const UNMERGED_MAX = 100;

@@ -1,7 +1,7 @@
 /** Which server gets each node and each copy of data. */
 import { expect, test } from 'vitest';
 
-import { relocate, relocateNetwork } from '../../../src/planning/recovery/relocate.ts';
+import { intoMesh, relocate, relocateNetwork } from '../../../src/planning/recovery/relocate.ts';
 
 const nodes = [
   { name: 'app10', role: 'worker', availability: 'active', labels: { db: 'yes', tier: 'data' } },
@@ -53,4 +53,12 @@ test('refuses more servers than nodes', () => {
 test("a backup without Docker's state or a mesh keeps its network", () => {
   const saved = { agents: { mesh: null, nodes }, docker: null };
   expect(relocateNetwork(saved, ['mg0'], '10.0.0.4')).toEqual(saved);
+});
+
+test('a swarm enters the same mesh on a rerun, and avoids the range of Tailscale', () => {
+  const saved = { agents: { clusterId: 'c1', mesh: null }, docker: { facts: { address: '203.0.113.1' } } };
+  const { agents, docker } = intoMesh(saved, 'mg0', ['203.0.113.7']);
+  expect(agents.mesh).toEqual({ subnet: expect.stringMatching(/^100\./), kept: [[docker.facts.address, 'mg0']] });
+  expect(intoMesh(saved, 'mg0', ['203.0.113.7', docker.facts.address]).agents).toEqual(agents);
+  expect(intoMesh(saved, 'mg0', ['100.100.0.7']).agents.mesh.subnet).toMatch(/^10\.[1-9]/);
 });
