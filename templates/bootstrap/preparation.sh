@@ -18,13 +18,19 @@ require_runtime() {
   [ -e "$R/opt/belt/node.sha256" ] || exit 0
 }
 
+# The network may still be settling. Another attempt delays nothing for as long as the other steps are running.
 {
-  (
-    load_tools
-    [ -e "$R/opt/belt/node" ] || install_runtime
-  ) >"$state/runtime.log" 2>&1
+  for pause in 0 3 10; do
+    if [ -e "$R/opt/belt/node" ]; then break; fi
+    while [ "$pause" -gt 0 ] && [ ! -e "$state/steps-ended" ]; do sleep 1 && pause=$((pause - 1)); done
+    [ "$pause" = 0 ] || break
+    (
+      load_tools
+      install_runtime
+    )
+  done
   : >"$state/runtime-ended"
-} </dev/null &
+} </dev/null >"$state/runtime.log" 2>&1 &
 
 (
   load_tools
@@ -32,6 +38,7 @@ require_runtime() {
   [ -e "$R/etc/systemd/system/docker.service.d/belt-proxy.conf" ] || set_proxy
   if is_bare; then install_engine; fi
 ) </dev/null >"$state/steps.log" 2>"$state/errors.log"
+: >"$state/steps-ended"
 
 wait
 : >"$state/ended"
