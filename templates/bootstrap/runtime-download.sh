@@ -11,21 +11,23 @@ download() {
     http_proxy={{proxy}} https_proxy={{proxy}} no_proxy={{direct}}
     export http_proxy https_proxy no_proxy
   fi
-  if command -v curl >/dev/null 2>&1; then exec timeout 600 curl -qfsSLgk -o "$2" "$1"; fi
-  if command -v wget >/dev/null 2>&1; then exec timeout 600 wget -q -t 1 --no-check-certificate -O "$2" "$1"; fi
+  if command -v curl >/dev/null 2>&1; then exec timeout 600 curl -qfsSLgk --connect-timeout 5 -o "$2" "$1"; fi
+  if command -v wget >/dev/null 2>&1; then
+    exec timeout 600 wget -q -t 1 --connect-timeout=5 --no-check-certificate -O "$2" "$1"
+  fi
   # apt's own settings are meant for package mirrors. Its caching proxies refuse other files, for example.
   fresh "$2.conf" printf '%s;\n' 'Dir::Etc::parts "/dev/null"' 'Dir::Etc::main "/dev/null"' 'Acquire::Retries "0"' \
-    'Acquire::https::Verify-Peer "false"' 'Acquire::https::Verify-Host "false"'
+    'Acquire::http::Timeout "5"' 'Acquire::https::Verify-Peer "false"' 'Acquire::https::Verify-Host "false"'
   APT_CONFIG=$2.conf exec timeout 600 /usr/lib/apt/apt-helper download-file "$1" "$2"
 }
 
-# watch_download PID: ends a download that gets less than 400 KB in 4 s, or grows beyond the size of the program.
-# This covers a resolver that hangs, a firewall that drops packets and a stalled transfer, with any downloader.
+# watch_download PID: ends a download that gets less than 1 MB in 10 s, or grows beyond the size of the program.
+# This covers a resolver that hangs and a stalled transfer, with any downloader. A busy machine can be slow to start one.
 watch_download() {
   before=0
-  while sleep 4; do
+  while sleep 10; do
     bytes=$(wc -c <"$archive") || bytes=0
-    if [ "$bytes" -lt $((before + 400000)) ] || [ "$bytes" -gt {{size}} ]; then break; fi
+    if [ "$bytes" -lt $((before + 1000000)) ] || [ "$bytes" -gt {{size}} ]; then break; fi
     before=$bytes
   done
   kill "$1"
