@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC1083
+# shellcheck shell=sh disable=SC1083,SC2317
 # Finds out whether datagrams reach the mesh's port on a server that may have nothing installed yet.
 #   listen  starts to watch the port
 #   send    sends datagrams to `targets`
@@ -30,7 +30,7 @@ stop_listener() {
 case $action in
   listen)
     stop_listener
-    if [ -s /var/lib/belt/mesh/address ]; then
+    if [ -s /var/lib/belt/mesh/address ] || [ "$(timeout 5 wg show belt0 listen-port 2>/dev/null)" = "$port" ]; then
       # WireGuard has the port, so count behind the firewalls. No packet of WireGuard is this short.
       printf 'table inet %s {\nchain input {\ntype filter hook input priority 200\nudp dport %s udp length 18 counter\n}\n}\n' "$table" "$port" |
         nft -f - && echo 'belt: listening'

@@ -83,6 +83,11 @@ withSite('without the mesh:', ['a', 'b', 'c'], (site, user) => {
     site.declare(['a', 'c'], { ...settings, member_addresses: [] });
     await user.belt('apply --yes');
     await site.expectClosed('stranger', ['c']);
+
+    await user.belt(`cluster update member_addresses=${site.addresses.stranger}`);
+    await site.expectOpen('stranger', 'c');
+    await user.belt('cluster update member_addresses=');
+    await site.expectClosed('stranger', ['c']);
   });
 
   test('a setting that the running swarm cannot take stays a difference', async () => {

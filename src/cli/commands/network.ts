@@ -17,7 +17,7 @@ import { showNetwork } from '../views/network.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
 import { describeRuleChanges } from '../views/rule-changes.ts';
 import { compareFirewalls, confirmFirewallChanges } from '../../workspace/sync-firewalls.ts';
-import { repairServerRules } from '../../operations/network/server-rules.ts';
+import { repairHostRules } from '../../operations/hosts/host-rules.ts';
 import { isMigration, secureNetwork } from '../../operations/upgrade/secure-network.ts';
 import { compressNames } from '../../range/compress.ts';
 
@@ -52,7 +52,7 @@ export const apply = defineCommand({
     await confirmFirewallChanges(ctx, (await compareFirewalls(ctx)).changes);
     await propose(ctx, steps);
     const { rules, moved, untold } = await applyNetwork(ctx);
-    const servers = await repairServerRules(ctx);
+    const servers = await repairHostRules(ctx);
     const changes = describeRuleChanges(rules);
     if (servers.length > 0)
       changes.push(`${compressNames(servers)}: updated the nodes that may reach Docker's swarm ports`);

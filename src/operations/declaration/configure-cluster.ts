@@ -127,6 +127,7 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   if (keys.length > 0 && !isUnreachable) await publishKeys(ws.with({}), unconfirmed);
   const rules = changesRules ? await applyStoredRules(ws.with({})) : [];
   if (isUnreachable) await publishKeys(ws.with({}), null);
+  if (keys.includes('member_addresses')) await applyMemberAddresses(ws.with({}));
   if (choice !== null) ws.tell('driver_chosen', choice.notice);
   await warnAboutOverrides(ws, given);
   return { already, rules, next: already ? [] : followUpCommands(ws, words) };
@@ -155,6 +156,13 @@ async function requireUsable(ws: WorkspaceView, contents: { before: string; afte
 async function applyStoredRules(ws: Workspace): Promise<RuleChange[]> {
   return syncFirewalls(ws).catch((cause: unknown) => {
     const message = `The setting is stored, but the firewall was not updated: ${failureIn(cause).message}`;
+    throw new BeltError('partly', message, { cause, hint: cmd`belt network apply` });
+  });
+}
+
+async function applyMemberAddresses(ws: Workspace): Promise<void> {
+  await (await import('../hosts/host-rules.ts')).repairHostRules(ws).catch((cause: unknown) => {
+    const message = `The setting is stored, but the servers' rules were not updated: ${failureIn(cause).message}`;
     throw new BeltError('partly', message, { cause, hint: cmd`belt network apply` });
   });
 }

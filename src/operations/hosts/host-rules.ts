@@ -32,8 +32,9 @@ import {
 import { hostRulesRecord } from '../../swarm/records/host-rules.ts';
 import { readDockerNodes } from '../../swarm/tasks/read-workload.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
-import { engineSpec } from '../../workspace/swarm-session.ts';
-import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { agentCache, engineSpec } from '../../workspace/swarm-session.ts';
+import { withLeasedSwarm } from '../../workspace/with-lease.ts';
+import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { machineShell, onHosts } from './host-shells.ts';
 
 const SCRIPT_MS = 60_000;
@@ -235,4 +236,22 @@ export async function syncHostRules(ws: WorkspaceView, swarm: Swarm, mode: SyncM
   );
   if (failure !== null) throw new BeltError(failure.code, failure.message, { hint: cmd`belt network apply` });
   return outdated.map(({ name }) => name);
+}
+
+/** Takes the lease, compares every server, and returns those that changed. */
+export async function repairHostRules(ws: Workspace): Promise<string[]> {
+  const { files, state } = ws.cluster();
+  const servers = await serversAmong(ws, Object.values(state.machines));
+  if (servers.length === 0 || agentCache(files).network !== 'private') return [];
+
+  const changed = await withLeasedSwarm(ws, (leased, swarm) => syncHostRules(leased, swarm, 'repair')).catch(failureIn);
+  if (!isBeltError(changed)) return changed;
+  if (changed.code !== 'no_quorum') throw changed;
+
+  // Managers whose addresses have just been updated take some seconds to elect a leader.
+  ws.tell(
+    'network_refusal',
+    "The servers' firewall rules were not compared, because there is no quorum yet. Rerun the command.",
+  );
+  return [];
 }

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 
 import { within } from '../../concurrency/clock.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { MESH_PORT } from '../../net/ports.ts';
@@ -13,7 +13,7 @@ import { networkSettings } from '../../workspace/network/network-settings.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { serversAmong } from './host-rules.ts';
 import { machineShell, type OwnLogin, onHosts } from './host-shells.ts';
-import { allOf, openingCommand } from './opening-commands.ts';
+import { allOf, commandOn, openingCommand } from './opening-commands.ts';
 
 export interface MeshPortCheck {
   /** A node that exchanges datagrams with each of the others. */
@@ -77,7 +77,9 @@ async function refusal(
   if (taken.length > 0)
     return new BeltError('refused', `The mesh requires ${PORT}, which another program uses on ${namesOf(taken)}`, {
       hint: {
-        commands: [cmd`belt exec ${namesOf(taken)} -- ss -ulpn sport = ${MESH_PORT}`],
+        commands: allOf(
+          taken.map((one) => commandOn(one, [`ss -ulpn sport = ${MESH_PORT}`], check.logins?.get(one.name))),
+        ),
         text: `Move that program to another port, and rerun the command. ${otherwise}`,
       },
     });

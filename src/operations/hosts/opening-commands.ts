@@ -9,19 +9,23 @@ interface Opening {
   readonly ports: readonly string[];
   /** Also admit Docker's traffic from the mesh's interface. */
   readonly usesMesh?: boolean;
-  /** The user's login, if the server lacks the cluster's key. */
   readonly login?: OwnLogin | undefined;
 }
 
 /** An error lists the commands for this many servers. */
 const LISTED_MAX = 10;
 
-export function openingCommand({ name, sshUser }: Machine, { firewall, ports, usesMesh, login }: Opening): Command {
-  const script = asUser(sshUser, openPortsCommand(firewall, ports, usesMesh ? 'belt0' : undefined).split(' && '));
+/** The command that runs `commands` as root on a server. `login` is the user's, if the server lacks the cluster's key. */
+export function commandOn({ name, sshUser }: Machine, commands: readonly string[], login?: OwnLogin): Command {
+  const script = asUser(sshUser, commands);
   if (login === undefined) return cmd`belt exec ${name} -- ${script}`;
 
   const { port, user, host } = login.host;
   return cmd`ssh -p ${port} ${user}@${host} ${script}`;
+}
+
+export function openingCommand(machine: Machine, { firewall, ports, usesMesh, login }: Opening): Command {
+  return commandOn(machine, openPortsCommand(firewall, ports, usesMesh ? 'belt0' : undefined).split(' && '), login);
 }
 
 /** Joins commands into one, for a hint. Empty if there are none. */

@@ -24,20 +24,35 @@ const KEYS = [
   ...(['advertise_address', 'listen_address', 'data_path_address'] as const),
 ];
 /** The steps of a bootstrap that these keys affect. The others would upgrade the agent or Docker. */
-const STEPS = ['hostname', 'proxy', 'engine-config', 'nfs', 'configuration'];
+const STEPS = ['proxy', 'engine-config', 'nfs', 'configuration'];
 
 /** The version to suggest for Docker's own packages. */
 const DOCKER_CE_VERSION = '29';
 
-/** Empty for the defaults, which a cluster without the record has. */
+/**
+ * Empty for the defaults, which a cluster without the record has. The part before a `+` covers {@link KEYS}, and the rest
+ * the settings that do not require their steps.
+ */
 async function digestOf(ws: Workspace): Promise<string> {
   const { top, blocks } = await ws.settings();
   const values = [...KEYS.map((key) => top[key]?.value), blocks['generic']?.['network']?.value];
-  values.push(await wantedSource(ws), top.rename_hosts?.value === true || undefined);
-  return values.every((value) => value === undefined) ? '' : hash('sha256', JSON.stringify(values)).slice(0, 16);
+  const ofKeys = values.every((value) => value === undefined)
+    ? ''
+    : hash('sha256', JSON.stringify(values)).slice(0, 16);
+
+  const others = [await wantedSource(ws), top.rename_hosts?.value === true ? 'renamed' : undefined];
+  return [ofKeys, ...others.filter((value) => value !== undefined)].join('+');
+}
+
+/** The steps of a bootstrap whose settings may have changed since the digest `stored`. */
+async function stepsSince(ws: Workspace, stored: string): Promise<string[]> {
+  const [ofKeys, ...others] = (await digestOf(ws)).split('+');
+  const steps = stored.split('+')[0] === ofKeys ? [] : STEPS;
+  return others.includes('renamed') ? ['hostname', ...steps] : steps;
 }
 
 interface Comparison {
+  readonly steps: readonly string[];
   readonly outcomes: readonly Outcome<Bootstrapped>[];
   /** The nodes that are down. */
   readonly unchecked: readonly string[];
@@ -45,9 +60,15 @@ interface Comparison {
   readonly sourceWaits: readonly Wait[];
 }
 
-function runSteps(ws: Workspace, names: readonly string[]): Promise<Outcome<Bootstrapped>[]> {
+async function runSteps(
+  ws: Workspace,
+  steps: readonly string[],
+  names: readonly string[],
+): Promise<Outcome<Bootstrapped>[]> {
+  if (steps.length === 0) return [];
+
   const { dryRun } = ws.choice;
-  const choice = { dryRun, only: dryRun ? STEPS : [...STEPS, 'start'] };
+  const choice = { dryRun, only: dryRun ? steps : [...steps, 'start'] };
   return withSwarmAccess(ws, (access, { store }) => {
     const machines = names.flatMap((name) => store.state.machines[name] ?? []);
     const title = dryRun ? 'comparing the settings' : 'applying the settings';
@@ -87,14 +108,16 @@ async function compareSources(ws: Workspace, names: readonly string[]): Promise<
 
 /** Null if the nodes had these settings when they were last compared. */
 async function compare(ws: Workspace, swarm: Swarm): Promise<Comparison | null> {
-  if ((await machineSettingsRecord.value(swarm)).digest === (await digestOf(ws))) return null;
+  const { digest } = await machineSettingsRecord.value(swarm);
+  if (digest === (await digestOf(ws))) return null;
 
   const { nodes } = await swarm.cluster('cluster.nodes', {});
   const ready = nodes.filter(isAgentReady).map(({ name }) => name);
   const unchecked = nodes.flatMap((node) => (isAgentReady(node) ? [] : node.name));
-  const outcomes = await runSteps(ws.with({ dryRun: true }), ready);
+  const steps = await stepsSince(ws, digest);
+  const outcomes = await runSteps(ws.with({ dryRun: true }), steps, ready);
   const engines = nodes.flatMap((node) => (isAgentReady(node) && node.engine === 'docker' ? node.name : []));
-  return { outcomes, unchecked, sourceWaits: await compareSources(ws, engines) };
+  return { steps, outcomes, unchecked, sourceWaits: await compareSources(ws, engines) };
 }
 
 /** The machines by each text that `textsOf` returns for them. */
@@ -167,7 +190,8 @@ export async function applyMachineSettings(ws: Workspace, swarm: Swarm): Promise
 
   const names = comparison.outcomes.flatMap((one) => (one.ok && one.value.planned.length > 0 ? one.name : []));
   const failureOf = (outcomes: Comparison['outcomes']): BeltError | null => outcomeError(outcomes, 'updated');
-  if (names.length > 0) throwFailure(await withHooks(ws, { bootstrap: names }, () => runSteps(ws, names), failureOf));
+  if (names.length > 0)
+    throwFailure(await withHooks(ws, { bootstrap: names }, () => runSteps(ws, comparison.steps, names), failureOf));
 
   if (waitsOf(comparison).length > 0) return;
   const digest = await digestOf(ws);

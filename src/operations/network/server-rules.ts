@@ -3,11 +3,11 @@ import { failureIn, isBeltError } from '../../errors.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { hostRulesRecord } from '../../swarm/records/host-rules.ts';
-import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { ResourceChange } from '../declaration/resource-kind.ts';
-import { findOutdatedRules, serversAmong, syncHostRules } from '../hosts/host-rules.ts';
+import { findOutdatedRules, syncHostRules } from '../hosts/host-rules.ts';
 
 /** The kind of a plan's change that only follows from the nodes, and not from an edit of the cluster file. */
 export const SERVER_FIREWALL = 'server firewall';
@@ -29,24 +29,6 @@ export async function catchUpServerRules(ws: Workspace): Promise<string | null> 
 
   const result = await withLeasedSwarm(ws, syncHostRules).catch(failureIn);
   return isBeltError(result) && result.code !== 'locked' ? result.message : null;
-}
-
-/** Compares every server, and returns those that changed. */
-export async function repairServerRules(ws: Workspace): Promise<string[]> {
-  const { files, state } = ws.cluster();
-  const servers = await serversAmong(ws, Object.values(state.machines));
-  if (servers.length === 0 || agentCache(files).network !== 'private') return [];
-
-  const changed = await withLeasedSwarm(ws, (leased, swarm) => syncHostRules(leased, swarm, 'repair')).catch(failureIn);
-  if (!isBeltError(changed)) return changed;
-  if (changed.code !== 'no_quorum') throw changed;
-
-  // Managers whose addresses have just been updated take some seconds to elect a leader.
-  ws.tell(
-    'network_refusal',
-    "The servers' firewall rules were not compared, because there is no quorum yet. Rerun the command.",
-  );
-  return [];
 }
 
 export async function describeRemainingRules(swarm: Swarm): Promise<string[]> {

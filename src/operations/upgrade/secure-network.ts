@@ -22,6 +22,7 @@ import { ownRoute } from '../hosts/routes.ts';
 import { migrateNetwork } from './migrate-network.ts';
 import { describeMigrationOutage } from './migration-outage.ts';
 import { SSH_PORT } from '../../net/ports.ts';
+import { describeUnencrypted } from '../../planning/network/kind.ts';
 
 export interface MeshMigration {
   readonly steps: readonly Step[];
@@ -84,7 +85,8 @@ export async function planMeshMigration(ws: Workspace, names: readonly string[])
   const strangers = names.filter((name) => !rows.some((row) => row.name === name));
   const joiners = await joinersNamed(ws, strangers);
   const unknownJoiners = strangers.length - joiners.length;
-  const { migrates } = await networkDecision(ws, { current, nodes, joiners, unknownJoiners });
+  const { migrates, isExposed, why } = await networkDecision(ws, { current, nodes, joiners, unknownJoiners });
+  if (isExposed) ws.tell('ports_exposed', `${describeUnencrypted(why)}. Run: belt network secure`);
   return migrates || (isEntering && strangers.length > 0) ? migrationOf(nodes, joiners) : null;
 }
 
