@@ -120,6 +120,7 @@ This page is generated from the schemas by \`npm run build:reference\`.
 | \`BELT_BACKUP_*\` | The [backup store](backups.md#destinations) |
 | \`BELT_CA_PASSPHRASE\` | Encrypts the CA key of a new cluster, and decrypts it afterwards |
 | \`BELT_CONTROLLER\` | Set for hooks that the controller runs on a manager: that manager's name |
+| \`BELT_IDENTITY\` | Your secret age key for a [store](../guides/sharing.md) and for exports (default: \`~/.config/belt/identity\`) |
 | \`BELT_OPERATOR\` | The name in your operator certificate |
 | \`BELT_ADDRESS_ECHO\` | A URL that returns your address, for \`allow_from=me\` |
 | \`BELT_PAGER\` | The pager for long lists, instead of \`PAGER\`. An empty value disables it. |

@@ -18,7 +18,7 @@ export const SECTIONS = {
     Applications: 'docs/guides/applications.md',
     'Secrets and configs': 'docs/guides/secrets.md',
     'Migrations and jobs': 'docs/guides/jobs.md',
-    'Deploy from CI': 'docs/guides/ci.md',
+    'Use belt in CI': 'docs/guides/ci.md',
     'Share a cluster': 'docs/guides/sharing.md',
     'A lost or stolen computer': 'docs/guides/lost-computer.md',
     Operations: 'docs/guides/operations.md',

@@ -38,7 +38,18 @@ export const CLASSES: ClassTable = {
   },
   clusterFile: {
     cluster: 'preference',
-    ...all('fact', ['groups', 'limits', 'load_balancers', 'backup', 'proxy', 'dns', 'logs', 'prepare']),
+    ...all('fact', [
+      'groups',
+      'limits',
+      'load_balancers',
+      'backup',
+      'proxy',
+      'dns',
+      'logs',
+      'prepare',
+      'store',
+      'members',
+    ]),
   },
   drivers: {
     local: all('preference', ['home', 'ssh_port', 'portable']),
@@ -88,9 +99,9 @@ export const CLASSES: ClassTable = {
   },
   files: {
     ...all('credential', ['ca.crt', 'ca.key', 'operator.crt', 'operator.key', 'ssh_key', 'ssh_key.pub', 'backup.key']),
-    ...all('credential', ['retired-cas.json', 'docker', 'before-import']),
+    ...all('credential', ['retired-cas.json', 'docker', 'before-import', 'store.key', 'unrecorded.crt']),
     ...all('fact', ['config.yml', 'facts.json', 'trust-keys', 'state.json', 'agents.json', 'inventory.json']),
-    ...all('fact', ['restore.json', 'deferred.json']),
+    ...all('fact', ['restore.json', 'deferred.json', 'store.json']),
     ...all('preference', ['lock', 'ssh_config', 'backups', 'backups.json', 'backup-destination.json']),
     ...all('preference', ['volume-backups.json', 'adoption.json', 'secret-digests.json', 'own-address', 'journal']),
   },

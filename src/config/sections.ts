@@ -6,6 +6,7 @@ import { BalancerEntries } from '../planning/load-balancers/specification.ts';
 import { BeltError } from '../errors.ts';
 import { ProxyEntry, DnsEntry } from '../planning/domains/settings.ts';
 import { LogStoreEntry } from './log-store-keys.ts';
+import { MemberEntries, StoreEntry } from '../planning/members/members.ts';
 
 /** A mapping, or `off`. Omitting such a section keeps what the cluster has. */
 function orOff<S extends v.GenericSchema>(schema: S, keys: string) {
@@ -20,6 +21,8 @@ export const SECTIONS = {
   logs: orOff(LogStoreEntry, 'to and keep'),
   backup: orOff(BackupEntry, 'to and every'),
   prepare: v.pipe(v.boolean(), v.description('Create the nodes from a prepared image, which belt builds once')),
+  store: StoreEntry,
+  members: MemberEntries,
 } as const;
 
 export type SectionKey = keyof typeof SECTIONS;

@@ -1,12 +1,13 @@
 /** Files in a directory or under an S3 prefix, behind one interface. Names are relative and use slashes. */
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
-import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { link, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { getStreamAsBuffer, MaxBufferError } from 'get-stream';
 
 import { interruption } from '../concurrency/clock.ts';
 import { BeltError, isBeltError } from '../errors.ts';
+import { temporaryName } from './atomic-file.ts';
 import type { ObjectStore, StoredObject } from './object-store.ts';
 import { abortUploads, type ByteRange, type Chunks, getStream, putStream } from './object-streams.ts';
 
@@ -19,6 +20,8 @@ export interface FileStore {
   list(folder: string, isRecursive?: boolean): Promise<StoredObject[]>;
   read(name: string, range?: ByteRange): AsyncIterable<Uint8Array>;
   put(name: string, body: Uint8Array, sha256?: string): Promise<void>;
+  /** Writes the file unless it exists, and returns whether it did. */
+  create(name: string, body: Uint8Array): Promise<boolean>;
   /** The file appears only once it is complete. */
   write(name: string, chunks: Chunks, expectedBytes?: number): Promise<void>;
   remove(name: string): Promise<void>;
@@ -52,6 +55,7 @@ export function bucketFiles(store: ObjectStore, prefix: string, location: string
     },
     read: (name, range) => getStream(store, base + name, range),
     put: (name, body, sha256) => store.put(base + name, body, sha256),
+    create: (name, body) => store.create(base + name, body),
     write: (name, chunks, expectedBytes = 0) => putStream(store, base + name, chunks, expectedBytes),
     remove: (name) => store.remove(base + name),
     abortUploads: (before) => abortUploads(store, base, before),
@@ -86,6 +90,19 @@ export function directoryFiles(location: string, signal: AbortSignal): FileStore
       throw failure('write', name, error);
     }
   };
+  const create = async (name: string, body: Uint8Array): Promise<boolean> => {
+    const temporary = temporaryName(name);
+    await write(temporary, [body]);
+    try {
+      await link(path.join(location, temporary), path.join(location, name));
+      return true;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
+      throw failure('write', name, error);
+    } finally {
+      await remove(temporary);
+    }
+  };
   const list = (folder: string, isRecursive = false): Promise<StoredObject[]> =>
     listDirectory(path.join(location, folder), isRecursive).catch((error: unknown) =>
       Promise.reject(failure('list', folder, error)),
@@ -106,6 +123,7 @@ export function directoryFiles(location: string, signal: AbortSignal): FileStore
       }
     },
     put: (name, body) => write(name, [body]),
+    create,
     write,
     remove,
     abortUploads: async (before) => {

@@ -122,5 +122,6 @@ export function responseError(url: string, method: string, reply: HttpReply): Be
     retryable: status >= 500 || status === 429,
     ...(hint !== undefined && { hint }),
     ...(status === 404 && code !== 'NoSuchBucket' ? { reason: 'not_found' } : {}),
+    ...((status === 412 || code === 'ConditionalRequestConflict') && { reason: 'exists' }),
   });
 }

@@ -134,6 +134,17 @@ export class ObjectStore {
     await this.send({ method: 'PUT', name, body, sha256 });
   }
 
+  /** Writes the object unless it exists, and returns whether it did. */
+  async create(name: string, body: Uint8Array): Promise<boolean> {
+    try {
+      await this.send({ method: 'PUT', name, body, headers: { 'if-none-match': '*' } });
+      return true;
+    } catch (error) {
+      if (isBeltError(error) && error.reason === 'exists') return false;
+      throw error;
+    }
+  }
+
   async get(name: string): Promise<Uint8Array> {
     return (await this.send({ method: 'GET', name })).body;
   }

@@ -20,10 +20,10 @@ const AGE_KEY = /AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]{8,}/;
 
 /** The kinds that belt recognizes in files. A portable one is recognized once `rememberSecret()` has seen it. */
 const KEY_KINDS = {
-  ca: { forms: [PEM_KEY], files: /^ca\.key(\.|$)/, variables: ['BELT_CA_PASSPHRASE'] },
+  ca: { forms: [PEM_KEY], files: /^(ca|store)\.key(\.|$)/, variables: ['BELT_CA_PASSPHRASE'] },
   ssh: { forms: [PEM_KEY], files: /^ssh_key(?!.*\.pub)(\.|$)/ },
   operator: { forms: [PEM_KEY], files: /^(operator\.key(\.|$)|key\.pem$)/ },
-  backup: { forms: [AGE_KEY], files: /^backup\.key(\.|$)/ },
+  backup: { forms: [AGE_KEY], files: /^backup\.key(\.|$)/, variables: ['BELT_IDENTITY'] },
   settings: { files: /^(config\.yml|state\.json)$/ },
   site: { forms: [PEM_KEY], setting: ['proxy', 'key'], isPortable: true },
   logs: { forms: [AGE_KEY], isPortable: true },

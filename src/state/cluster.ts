@@ -32,6 +32,10 @@ export interface ClusterFiles {
   readonly backupKey: string;
   /** Exists while a cluster restore that this folder has begun is unfinished. */
   readonly restore: string;
+  /** Exists if the folder is the cache of a store. */
+  readonly storeCache: string;
+  /** The certificates that the managers have not recorded yet. */
+  readonly unrecorded: string;
 }
 
 export function clusterFiles(home: Home, name: string): ClusterFiles {
@@ -50,6 +54,8 @@ export function clusterFiles(home: Home, name: string): ClusterFiles {
     sshPublicKey: at('ssh_key.pub'),
     backupKey: at('backup.key'),
     restore: at('restore.json'),
+    storeCache: at('store.json'),
+    unrecorded: at('unrecorded.crt'),
   };
 }
 

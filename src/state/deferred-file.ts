@@ -26,7 +26,11 @@ export function readDeferredFile(folder: string): DeferredEntry[] {
   });
 }
 
-export function writeDeferredFile(folder: string, entries: readonly DeferredEntry[]): void {
+export function encodeDeferred(entries: readonly DeferredEntry[]): string {
   const version = entries.some(({ kind }) => kind === 'node' || kind === 'mark') ? 2 : 1;
-  replaceFileSync(fileIn(folder), `${JSON.stringify({ version, entries })}\n`);
+  return `${JSON.stringify({ version, entries })}\n`;
+}
+
+export function writeDeferredFile(folder: string, entries: readonly DeferredEntry[]): void {
+  replaceFileSync(fileIn(folder), encodeDeferred(entries));
 }

@@ -19,6 +19,8 @@ export function expiryProblems(files: ClusterFiles, nowMs: number): Problem[] {
 
   return certificates.flatMap(([name, file, what, command]) => {
     if (!existsSync(file)) return [];
+    // Each command renews a member's certificate.
+    if (name === 'operator' && existsSync(files.storeCache)) return [];
     const leftDays = (readPem(readFileSync(file, 'utf8')).validToDate.getTime() - nowMs) / DAY_MS;
     if (leftDays >= WARN_DAYS) return [];
 

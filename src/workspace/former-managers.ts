@@ -19,7 +19,7 @@ import { incarnationOf } from '../machines/identity.ts';
 const FORMER_MAX = 100;
 const HEALTH_MS = 2_000;
 
-const digest = (text: string): string => hash('sha256', text.trim()).slice(0, 16);
+export const keyDigestOf = (text: string): string => hash('sha256', text.trim()).slice(0, 16);
 /** The identity in the form that the record stores. */
 const identityOf = (machine: MachineRecord): string =>
   incarnationOf(machine) === null ? machine.id : `${machine.id} ${machine.createdAt}`;
@@ -27,8 +27,8 @@ const identityOf = (machine: MachineRecord): string =>
 /** The digests of this directory's trusted CAs, the signing one first, and of its SSH key. */
 export function keyIdsOf(files: ClusterFiles): { readonly cas: string[]; readonly ssh: string | null } {
   return {
-    cas: readRoots(files).map(digest),
-    ssh: existsSync(files.sshPublicKey) ? digest(clusterPublicKey(files)) : null,
+    cas: readRoots(files).map(keyDigestOf),
+    ssh: existsSync(files.sshPublicKey) ? keyDigestOf(clusterPublicKey(files)) : null,
   };
 }
 

@@ -9,8 +9,9 @@ import { agentCacheIn } from '../swarm/client/agent-cache.ts';
 
 /** Deletes such a CA if it has never signed for a machine, so that the caller creates one with the corrected time. */
 export function discardFutureAuthority(files: ClusterFiles, state: Readonly<ClusterState>, nowMs: number): void {
-  // A folder from an export may lack the key, and one from a backup has the key of that backup.
-  if (![files.caCertificate, files.caKey].every(existsSync) || existsSync(files.backupKey)) return;
+  // A folder from an export may lack the key, and one from a backup or a store has the key that is there.
+  if (![files.caCertificate, files.caKey].every(existsSync) || [files.backupKey, files.storeCache].some(existsSync))
+    return;
 
   const validFrom = issuedAt(readFileSync(files.caCertificate, 'utf8'));
   const isFirst = Math.abs(validFrom + BACKDATE_MS - Date.parse(state.cluster.createdAt)) < 60_000;

@@ -39,6 +39,7 @@ import { type RegionList, withRecordedRegions } from '../provision/searched-regi
 import type { SpotPrices } from '../provision/sizes.ts';
 import type { Snapshots } from '../provision/snapshots.ts';
 import type { Report } from '../machines/progress.ts';
+import type { KeyStore } from './key-store-port.ts';
 import { noCluster } from './no-cluster.ts';
 import type { SharedLock } from '../state/shared-lock.ts';
 import type { Inventory } from './inventory/needs.ts';
@@ -70,6 +71,8 @@ export interface Ports extends RemotePorts {
   readonly readStdin?: (bytesMax: number) => Promise<string>;
   /** Stdin as a stream; null if it is a terminal. */
   readonly pipedStdin?: () => Readable | null;
+  /** Loads the code of stores. */
+  readonly keyStore?: () => Promise<KeyStore<Workspace, WorkspaceView>>;
   /** Drivers in place of the registered ones, for tests. */
   readonly drivers?: Readonly<Record<string, Driver & Partial<Beside>>>;
 }

@@ -5,6 +5,8 @@ import type { AddressInfo } from 'node:net';
 export interface UnavailableStore {
   readonly url: string;
   isDown: boolean;
+  /** Is called when the store has answered, before the client gets the answer. */
+  onAnswer?: ((method: string, path: string) => unknown) | undefined;
   close(): void;
 }
 
@@ -15,7 +17,8 @@ export async function startStoreProxy(url: string): Promise<UnavailableStore> {
       return void response.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
     }
     const { method, headers } = incoming;
-    const forwarded = request(`${url}${incoming.url}`, { method, headers }, (upstream) => {
+    const forwarded = request(`${url}${incoming.url}`, { method, headers }, async (upstream) => {
+      await store.onAnswer?.(method ?? '', incoming.url ?? '');
       response.writeHead(upstream.statusCode ?? 502, upstream.headers);
       upstream.pipe(response);
     });
@@ -23,7 +26,7 @@ export async function startStoreProxy(url: string): Promise<UnavailableStore> {
     incoming.pipe(forwarded);
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const store = {
+  const store: UnavailableStore = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     isDown: false,
     close: () => void server.close(),

@@ -50,6 +50,7 @@ import { NODE_EVENTS } from './node-kills.ts';
 import { checkAdmitted } from './whole-nodes.ts';
 import { PARTITION_EVENTS } from './partitions.ts';
 import { FORMER } from './world/partition.ts';
+import { identityOf, storeKeys } from './members.ts';
 
 const OPERATORS = ['alice', 'bob'];
 const BUCKET = 's3://backups/volumes';
@@ -168,7 +169,8 @@ class Simulation {
     this.cluster = { ...this.cluster, ...set };
     const onCloud = this.cluster.managers === 'providers' ? providersFile : clusterFile;
     const content = this.cluster.driver === 'generic' ? serversFile() : onCloud(this.cluster);
-    for (const operator of OPERATORS) writeFile(`${ROOT}/${operator}/shop/belt.cluster.yml`, content);
+    for (const operator of OPERATORS)
+      writeFile(`${ROOT}/${operator}/shop/belt.cluster.yml`, content + storeKeys(this.cluster.members));
   }
 
   /** Replaces the placeholders. Returns undefined if one of them stands for nothing now. */
@@ -303,6 +305,7 @@ class Simulation {
       env: {
         HOME: `${ROOT}/${operator}`,
         BELT_OPERATOR: operator,
+        ...(this.cluster.members && { BELT_IDENTITY: identityOf(operator) }),
         ...(operator === PIPELINE && { BELT_TOKEN: world.state.token }),
         ...variables,
         BELT_BACKUP_ACCESS_KEY_ID: 'id',

@@ -4,7 +4,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { newKey } from '../../src/certs/csr.ts';
 import { signKey } from '../../src/certs/authority.ts';
 import { encodeToken } from '../../src/operations/tokens/token-value.ts';
-import { ownRecipient } from '../../src/operations/cluster/share-cluster.ts';
+import { ownRecipient } from '../../src/operations/keys/own-identity.ts';
 import { encodeGrant, TOKEN_PREFIX } from '../../src/planning/tokens/grant.ts';
 import { readAuthority } from '../../src/workspace/cluster-credentials.ts';
 import { factsRecord } from '../../src/workspace/facts/learn.ts';

@@ -2,7 +2,7 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 
-import { ownRecipient } from '../../src/operations/cluster/share-cluster.ts';
+import { ownRecipient } from '../../src/operations/keys/own-identity.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { copyOf, importedFrom, run, setting, workspaceIn } from './folders.ts';
 import { sampleMachines } from '../../src/workspace/inventory/search.ts';

@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSyn
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { isWrapped } from '../../src/certs/wrapped-key.ts';
-import { ownRecipient } from '../../src/operations/cluster/share-cluster.ts';
+import { ownRecipient } from '../../src/operations/keys/own-identity.ts';
 import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { run, setting, tokenFor, workspaceIn } from './folders.ts';

@@ -43,6 +43,20 @@ async function start({ program, args, env, folder, url, ca }) {
   return { url, ca, request, stop };
 }
 
+const MINIO = '/opt/belt-minio/bin/minio';
+const MINIO_ENV = {
+  MINIO_ROOT_USER: KEY.id,
+  MINIO_ROOT_PASSWORD: KEY.secret,
+  MINIO_UPDATE: 'off',
+  MINIO_BROWSER: 'off',
+};
+
+export async function startMinio(folder) {
+  const [port] = await freePorts(1);
+  const args = ['server', '--quiet', '--address', `127.0.0.1:${port}`, `${folder}/data`];
+  return start({ program: MINIO, args, env: MINIO_ENV, folder, url: `http://127.0.0.1:${port}` });
+}
+
 /** MinIO with a certificate for 127.0.0.1 from a private CA. */
 export async function startMinioWithTls(folder) {
   mkdirSync(`${folder}/certs`, { recursive: true });
@@ -55,9 +69,9 @@ export async function startMinioWithTls(folder) {
 
   const [port] = await freePorts(1);
   return start({
-    program: '/opt/belt-minio/bin/minio',
+    program: MINIO,
     args: ['server', '--quiet', '--certs-dir', 'certs', '--address', `127.0.0.1:${port}`, `${folder}/data`],
-    env: { MINIO_ROOT_USER: KEY.id, MINIO_ROOT_PASSWORD: KEY.secret, MINIO_UPDATE: 'off', MINIO_BROWSER: 'off' },
+    env: MINIO_ENV,
     folder,
     url: `https://127.0.0.1:${port}`,
     ca: `${folder}/ca.crt`,

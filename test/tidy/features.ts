@@ -24,6 +24,7 @@ const FEATURES = [
     'docker',
   ],
   ...['groups', 'autoscaling', 'stacks', 'proxy', 'services', 'tokens', 'invitations', 'metrics', 'backup-schedules'],
+  ...['store', 'members'],
 ];
 const SPANNING = [
   'resources',

@@ -32,6 +32,7 @@ import { type CatalogRow, listCatalog, showBackup, verifyAnyBackup } from '../..
 import { removeFromCatalog } from '../../operations/backup/remove-backups.ts';
 import { pruneFailure } from '../../operations/backup/failures.ts';
 import { formatBytes } from '../../range/bytes.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 
 const KEEP = { keep: text('Backups to keep, such as 10 or last=6,daily=7,weekly=4,monthly=0 (the default)') } as const;
 const NEW_KEY = { 'new-key': flag("Replace the cluster's backup key with this folder's, or with --identity") } as const;
@@ -69,9 +70,9 @@ export const create = defineCommand({
     const backup = describeEntry(entry);
     ctx.ui.report({ ...backup, ...figures }, (ui) => {
       ui.line(backupSummary(backup));
-      ui.note(
-        `Added ${formatBytes(backup.addedBytes)} to ${figures.to}. A restore requires ${store.identity ?? ctx.cluster().files.backupKey}, so keep a copy elsewhere.`,
-      );
+      const key = store.identity ?? ctx.cluster().files.backupKey;
+      const advice = hasStore(ctx) ? '' : ` A restore requires ${key}, so keep a copy elsewhere.`;
+      ui.note(`Added ${formatBytes(backup.addedBytes)} to ${figures.to}.${advice}`);
     });
     throwUnlessComplete(ctx, backup);
   },

@@ -1,7 +1,8 @@
 /** `belt cluster export|import` shares a cluster with a colleague, in a file encrypted for them. */
 import { writeExport } from '../../operations/cluster/export-file.ts';
 import { exportScript, readExport } from '../requests/export.ts';
-import { exportCluster, importCluster, ownRecipient } from '../../operations/cluster/share-cluster.ts';
+import { exportCluster, importCluster } from '../../operations/cluster/share-cluster.ts';
+import { ownRecipient } from '../../operations/keys/own-identity.ts';
 import { counted, minuteOf } from '../output/document.ts';
 import { defineCommand } from '../command.ts';
 import { flag, text } from '../options.ts';
@@ -59,7 +60,7 @@ export const importFile = defineCommand({
       const recipient = await ownRecipient(ctx);
       ctx.ui.report({ recipient }, (ui) => ui.line(recipient));
       return ctx.ui.note(
-        'This is your public key. Ask an operator of the cluster to run: belt cluster export FILE --to KEY',
+        'This is your public key. Ask an operator to add it to members in the cluster file, or to run: belt cluster export FILE --to KEY',
       );
     }
     const { cluster, folder, machines } = await importCluster(ctx, file, identity);

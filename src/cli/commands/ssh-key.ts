@@ -1,6 +1,7 @@
 /** `belt ssh-key rotate`. */
-import { rotateSshKey } from '../../operations/cluster/rotate-ssh-key.ts';
+import { rotateSshKey } from '../../operations/certs/rotate-ssh-key.ts';
 import { counted } from '../../range/counted.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 import { defineCommand } from '../command.ts';
 import { DRY_RUN } from '../options.ts';
 
@@ -10,7 +11,8 @@ export const command = defineCommand({
   async run(ctx) {
     const rotated = await rotateSshKey(ctx);
     ctx.ui.report(rotated, (ui) => ui.line(`Replaced the SSH key on ${counted(rotated.machines.length, 'machine')}`));
-    ctx.ui.note('Other operators need a new belt cluster export. Disk snapshots still contain the previous key.');
+    const others = hasStore(ctx) ? '' : 'Other operators need a new belt cluster export. ';
+    ctx.ui.note(`${others}Disk snapshots still contain the previous key.`);
     ctx.ui.warn('Earlier backups lack the new key. Without a schedule, take a new backup now: belt backup create');
   },
 });

@@ -55,6 +55,7 @@ import { unfinishedRestores } from '../../planning/recovery/unfinished.ts';
 import { beforeRemovalIfReachable, readLastingKeys } from '../declaration/kind-hooks.ts';
 import type { LastingKey } from '../declaration/resource-kind.ts';
 import { mayAnswer } from '../../planning/nodes/liveness.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 
 export interface DetachChoice {
   /** Continue although machines are unreachable, the managers cannot be asked, or an operation is unfinished. */
@@ -320,6 +321,7 @@ export async function detachCluster(ws: Workspace, choice: DetachChoice): Promis
   const { close } = openCluster(ws.home, name, ws.command, ws.ports.now());
   try {
     removeContext(ws, tag);
+    if (hasStore(ws)) await (await ws.ports.keyStore?.())?.closeStore(ws);
     keepBackups(ws, cluster);
     removeAdoptedFile(ws);
     forgetCluster(ws, name);

@@ -52,6 +52,7 @@ import { rememberRules } from '../../workspace/sync-firewalls.ts';
 import { affectsRules } from '../declaration/config-follow-up.ts';
 import { pendingError } from '../groups/pending.ts';
 import { isMigration, joinersIn, migrateToMesh, planMeshMigration } from '../upgrade/secure-network.ts';
+import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
 
 /** What `apply` reads between taking the lease and its first round. */
 const LEASED_READS: readonly EarlyRead[] = [
@@ -126,6 +127,7 @@ async function planApply(
   for (const { check, input } of runs) await check?.(input);
   if (!hasChanges(plan)) return { ctx, plan, runs, question: null, acts: [] };
 
+  requireCurrentSshKey(ctx.ws);
   const acts = actsOfPlan(own, observation);
   await refuseProtectedMachines(ctx.ws, acts);
   const removed = plan.resources.find(({ change }) => change === 'remove');
@@ -180,6 +182,7 @@ export async function applyGroups(
   if (ctx.edited !== null) writeEdited(ctx.edited);
   if (plan.configuration.some(({ key }) => affectsRules(key))) await rememberRules(ws);
   if (hasChanges(plan)) await writeConfig(ctx);
+  for (const { beforeMachines, input } of runs) await beforeMachines?.(input);
   await requestKeys(
     ctx.ws,
     plan.configuration.map(({ key }) => key),

@@ -10,6 +10,8 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { learnBackupState, sharedDestination, sharedKey } from '../backup-store/backup-facts.ts';
 import { cmd } from '../../hint.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
+import { readAdoption } from '../../state/adoption.ts';
+import type { ClusterFiles } from '../../state/cluster.ts';
 
 /** How long the deliberate end of a schedule is reported, and therefore notified, ms. */
 const ENDED_MS = 86_400_000;
@@ -21,9 +23,20 @@ function endedSchedule(fact: Fact | undefined, now: number): Problem[] {
   return [warning('backup/off', message, cmd`belt backup schedule --help`)];
 }
 
-/** A folder without a key is not reported, because most operators are not meant to have it. */
-async function otherKey(file: string, id: string | undefined): Promise<Problem[]> {
-  if (id === undefined || !existsSync(file)) return [];
+/** A folder that has the other keys is meant to restore the cluster. A lost folder's key has its own problem. */
+function missingKey({ ports }: WorkspaceView, files: ClusterFiles): Problem[] {
+  if (!existsSync(files.caKey) || ports.env['BELT_CONTROLLER'] || readAdoption(files).lostBackupKey) return [];
+
+  const message = 'This folder lacks the backup key, so it cannot restore a backup. Ask for an export with --with-keys';
+  return [warning('missing-key/backup', message, cmd`belt cluster export --help`, { kind: 'key', name: 'backup' })];
+}
+
+async function otherKey(ws: WorkspaceView, id: string | undefined): Promise<Problem[]> {
+  const { files } = ws.cluster();
+  const file = files.backupKey;
+  if (id === undefined) return [];
+  if (!existsSync(file)) return missingKey(ws, files);
+
   const { clusterIdentity } = await import('./cluster-key.ts');
   const { ownIdentities } = await import('../../swarm/recovery/backup-keys.ts');
   const identity = await ownIdentities(file)
@@ -48,5 +61,5 @@ export async function backupFindings(
 
   const { facts } = readFactsCache(ws);
   const ended = state.schedule === null ? endedSchedule(facts['backup'], ws.ports.now()) : [];
-  return [...ended, ...(await otherKey(ws.cluster().files.backupKey, sharedKey(facts)?.id))];
+  return [...ended, ...(await otherKey(ws, sharedKey(facts)?.id))];
 }

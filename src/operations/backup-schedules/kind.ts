@@ -35,7 +35,7 @@ export const backupSchedules: ResourceKind = {
   backup: { omits: [backupsRecord, volumeBackupsRecord], capture: readSchedules },
   restore: {
     isRequired: (setup) => setup.schedule !== null || oldScheduleIn(setup) !== null,
-    credentials: async (saved) => (await resumption()).scheduleCredentials(saved),
+    credentials: async (ws, saved) => (await resumption()).scheduleCredentials(ws, saved),
     run: async (ws, swarm, saved) => (await resumption()).resumeSchedules(ws, swarm, saved),
   },
   // Backups outlive their cluster on purpose.

@@ -106,7 +106,7 @@ export const BACKUP_CHECKS: readonly ProblemCheck[] = [
     },
   },
   {
-    scopes: ['backup/off', 'outdated-key/backup'],
+    scopes: ['backup/off', 'outdated-key/backup', 'missing-key/backup'],
     run: async ({ ws, swarm, read }) => ({ problems: await backupFindings(ws, swarm, await read(readBackups)) }),
   },
 ];

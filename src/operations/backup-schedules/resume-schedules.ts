@@ -1,4 +1,6 @@
 /** Starts the backup schedules of a restored cluster. */
+import { existsSync } from 'node:fs';
+
 import type { StoreKey } from '../../files/object-store.ts';
 import { updateBackupState } from '../../swarm/backups/record.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -9,27 +11,56 @@ import { entryFor, storeSecret } from './schedule.ts';
 import type { RestoredCredentials } from '../declaration/resource-kind.ts';
 import type { SavedCluster } from '../declaration/resource-kind.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { keyIdOf, writerKeysOf } from '../../swarm/backups/keys.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { sharedKey } from '../backup-store/backup-facts.ts';
+import { identitiesFor } from '../backup-store/backup-files.ts';
+import { keyLocation } from '../backup-store/key-folders.ts';
+import { clusterIdentity } from './cluster-key.ts';
 
-/** The key that has just read the destination is known to work, while the one in the backup may have been replaced. */
-function renewedSecrets({ setup: { schedule }, destination }: SavedCluster): ReturnType<typeof storeSecret>[] {
-  return schedule?.entry.to === destination.to && permanentKey(destination) !== null
-    ? [storeSecret(destination, schedule.entry.instance_role)]
-    : [];
+/** The folder of the cluster's backup key, if that has replaced the key of the restored backup. Otherwise null. */
+async function laterFolder(ws: Workspace, { destination }: SavedCluster): Promise<OpenDestination | null> {
+  const id = sharedKey(readFactsCache(ws).facts)?.id;
+  const { backupKey } = ws.cluster().files;
+  if (id === undefined || id === keyIdOf(destination.keys) || !existsSync(backupKey)) return null;
+
+  const identity = await clusterIdentity({ id, recipients: [] }, identitiesFor(ws, undefined));
+  if (identity === undefined) return null;
+  const keys = await writerKeysOf(identity);
+  return { ...destination, keys, to: keyLocation(destination.to, keys) };
+}
+
+/**
+ * Where the schedule continues, or null if the backup's own secret applies. The key that has just read the destination is
+ * known to work, while the one in the backup may have been replaced.
+ */
+async function renewedTarget(ws: Workspace, saved: SavedCluster): Promise<OpenDestination | null> {
+  const { setup, destination } = saved;
+  if (setup.schedule?.entry.to !== destination.to) return null;
+
+  const later = await laterFolder(ws, saved);
+  const canRenew = permanentKey(destination) !== null || (later !== null && setup.schedule.entry.instance_role);
+  return canRenew ? (later ?? destination) : null;
 }
 
 const permanentKey = ({ access }: OpenDestination): StoreKey | null =>
   access === null || access.key === 'role' || access.key.token !== undefined ? null : access.key;
 
-export function scheduleCredentials(saved: SavedCluster): RestoredCredentials {
-  const secrets = saved.setup.controller === null ? [] : renewedSecrets(saved);
+export async function scheduleCredentials(ws: Workspace, saved: SavedCluster): Promise<RestoredCredentials> {
+  const target = saved.setup.controller === null ? null : await renewedTarget(ws, saved);
+  const secrets = target === null ? [] : [storeSecret(target, saved.setup.schedule?.entry.instance_role)];
   return { secrets, labels: secrets.map(({ label }) => label) };
 }
 
 /** Stores the schedules that the cluster lacks. Returns warnings. */
 export async function resumeSchedules(ws: Workspace, swarm: Swarm, saved: SavedCluster): Promise<string[]> {
   const { schedule } = saved.setup;
+  const target = await renewedTarget(ws, saved);
+  if (schedule !== null && target === null && (await laterFolder(ws, saved)) !== null)
+    return ["Scheduled backups are off, because the backup's schedule has a retired key. Set the schedule again."];
+
   if (schedule !== null) {
-    const entry = renewedSecrets(saved).length === 0 ? schedule.entry : entryFor(schedule.entry, saved.destination);
+    const entry = target === null ? schedule.entry : entryFor(schedule.entry, target);
     await updateBackupState(swarm, (state, now) =>
       state.schedule === null
         ? { schedule: { ...schedule, entry }, dueAt: Math.max(now, saved.takenAt + schedule.everyMs), compactedAt: now }

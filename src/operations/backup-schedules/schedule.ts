@@ -32,6 +32,7 @@ import { clearOldSchedules } from '../backup-store/old-schedule.ts';
 import { prepareRestic } from './prepare-restic.ts';
 import { inForce } from '../../config/settings.ts';
 import { warnOfDuration } from '../../workspace/duration.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 
 export interface ScheduleOptions extends Pick<WriteChoice, 'identity' | 'key' | 'newKey'> {
   readonly entry: BackupEntry;
@@ -118,7 +119,7 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
   await propose(ws, steps);
   await prepareRestic(ws, durationMs(given.every));
   await ensureController(ws, { purpose: 'run scheduled backups', secrets: [secret] });
-  await shareKey(destination, recipients);
+  await shareKey(ws, destination, recipients);
   const entry = entryFor(given, destination);
   const schedule = { entry, everyMs: durationMs(entry.every), declared: options.isDeclared ? given : null };
   const { dueAt } = await withSwarm(ws, ws.cluster(), (swarm) =>
@@ -134,7 +135,7 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
   noteFacts(ws, { ...factsOfSchedule(schedule), [KEY_FACT]: { id: keyIdOf(destination.keys), scheduledTo: entry.to } });
   await confirmFacts(ws);
   await leavePointer(ws, former && isStoreUrl(former.to) ? former : undefined, destination, options);
-  if (recipients.length === 0)
+  if (recipients.length === 0 && !hasStore(ws))
     ws.tell('backup_note', `Keep a copy of ${destination.identities.file} elsewhere. A restore requires it.`);
 
   const first = options.waitMs === 0 ? null : await awaitFirst(ws, dueAt, options.waitMs);

@@ -1,10 +1,11 @@
 /** Opens a destination for new backups with the cluster's key, and records both as facts. */
 import { existsSync } from 'node:fs';
+import { once } from 'es-toolkit';
 
 import { BeltError, cmd } from '../../errors.ts';
-import { keyIdOf } from '../../swarm/backups/keys.ts';
-import { readOwner } from '../../swarm/backups/ownership.ts';
-import { type Identities, ownIdentities } from '../../swarm/recovery/backup-keys.ts';
+import { keyIdOf, writerKeysOf } from '../../swarm/backups/keys.ts';
+import { claimDestination, readOwner } from '../../swarm/backups/ownership.ts';
+import type { Identities } from '../../swarm/recovery/backup-keys.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
@@ -18,10 +19,36 @@ import {
   openDestination,
   ownDirectory,
 } from '../backup-store/destination.ts';
+import { beside, keyLocation } from '../backup-store/key-folders.ts';
+import { writePointer } from '../backup-store/moved-schedule.ts';
+import { addBackupKey, ensureBackupKey } from './new-key.ts';
 
 export interface WriteChoice extends DestinationChoice {
   /** Consent to replace the cluster's backup key. */
   readonly newKey?: boolean | undefined;
+}
+
+/** The opened folder if it has this key, or else the key's own folder in the same destination. */
+async function folderFor(
+  ws: Workspace,
+  opened: OpenDestination,
+  current: Identities,
+  { identity }: DestinationChoice,
+): Promise<OpenDestination> {
+  const [key = ''] = current.keys;
+  const isCurrent = current.keys.includes(opened.identities.keys[0] ?? '');
+  // A recipient's personal key opens a destination through its copy of the backup key.
+  const isOwn = identitiesFor(ws, identity).keys.includes(opened.identities.keys[0] ?? '');
+  if (isCurrent || !isOwn) return opened;
+
+  const location = keyLocation(opened.to, await writerKeysOf(key));
+  const next = await openDestination(ws, beside(opened, location, identity), () => Promise.resolve(current));
+  // The folder then counts as a destination before its first backup, and a replaced cluster stays fenced.
+  const owner = await readOwner(opened.store);
+  if (owner !== undefined && (await readOwner(next.store)) === undefined)
+    await claimDestination(next, owner.generation);
+  await writePointer(opened, next);
+  return next;
 }
 
 /**
@@ -44,14 +71,24 @@ export async function openForWriting(
 
   const key = await readClusterKey(ws);
   const isNamed = choice.identity !== undefined;
-  const keyForEmpty = async (): Promise<Identities> => {
-    const { backupKey } = ws.cluster().files;
-    if (!isNamed && !choice.newKey && key.exists && !existsSync(backupKey)) throw otherKeyError(ws, backupKey);
-    const given = isNamed ? identitiesFor(ws, choice.identity) : await ownIdentities(backupKey);
-    const current = choice.newKey ? undefined : await clusterIdentity(key, given);
-    return current === undefined ? given : { ...given, keys: [current] };
+  const { backupKey } = ws.cluster().files;
+  const ownKeys = async (): Promise<Identities> => {
+    if (isNamed) return identitiesFor(ws, choice.identity);
+    if (choice.newKey) return addBackupKey(ws);
+    if (key.exists && !existsSync(backupKey)) throw otherKeyError(ws, backupKey);
+    return ensureBackupKey(ws);
   };
-  const destination = await openDestination(ws, choice, keyForEmpty);
+  const currentKey = once(async (): Promise<Identities> => {
+    const given = await ownKeys();
+    const [first = ''] = given.keys;
+    const current = choice.newKey ? first : await clusterIdentity(key, given);
+    return current === undefined ? given : { ...given, keys: [current] };
+  });
+
+  const opened = await openDestination(ws, choice, currentKey);
+  // The managers of belt 0.8 or earlier may only know the key by its recipient.
+  const knowsKey = choice.newKey === true || key.id !== undefined;
+  const destination = knowsKey ? await folderFor(ws, opened, await currentKey(), choice) : opened;
   if (choice.newKey && !isSchedule) {
     // The backup must already contain this fact, or its restore would bring back the former key's ID.
     noteFacts(ws, { [KEY_FACT]: { id: keyIdOf(destination.keys), scheduledTo: null } });

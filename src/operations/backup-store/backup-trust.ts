@@ -32,16 +32,26 @@ export function parseRetired(text: string | null): RetiredAuthorities {
   return parsed.success ? parsed.output.retired : [];
 }
 
-export function addRetired(files: ClusterFiles, more: RetiredAuthorities): void {
+export const retiredText = (retired: RetiredAuthorities): string =>
+  `${JSON.stringify({ version: 1, retired: retired.slice(-RETIRED_MAX) })}\n`;
+
+/** The change of the folder's list that adds these CAs. */
+export function withRetired(files: ClusterFiles, more: RetiredAuthorities): Record<string, string> {
   const known = readRetired(files);
-  const retired = [...known, ...more.filter(({ root }) => !known.some((one) => one.root === root))].slice(-RETIRED_MAX);
-  if (more.length > 0) replaceFileSync(retiredFile(files), `${JSON.stringify({ version: 1, retired })}\n`);
+  const added = more.filter(({ root }) => !known.some((one) => one.root === root));
+  return added.length === 0 ? {} : { [retiredFile(files)]: retiredText([...known, ...added]) };
 }
 
-/** When the current CA took over, ms since 1970. The folder of another operator has only the certificate to go by. */
-export function rotatedAt({ caCertificate }: ClusterFiles): number {
+export function addRetired(files: ClusterFiles, more: RetiredAuthorities): void {
+  for (const [file, text] of Object.entries(withRetired(files, more))) replaceFileSync(file, text);
+}
+
+/** When the current CA took over, ms since 1970. An export has only the certificate to go by. */
+export function rotatedAt(files: ClusterFiles): number {
+  const { caCertificate } = files;
   const createdAt = Date.parse(new X509Certificate(readFileSync(caCertificate)).validFrom) + BACKDATE_MS;
-  return Math.min(statSync(caCertificate).mtimeMs, createdAt + ROTATION_MS);
+  const recorded = readRetired(files).findLast(({ at }) => at >= createdAt)?.at;
+  return Math.min(recorded ?? statSync(caCertificate).mtimeMs, createdAt + ROTATION_MS);
 }
 
 /** The trust in a file that its store received at `storedAt`. */

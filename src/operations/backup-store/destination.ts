@@ -30,6 +30,8 @@ import { claimHash, type FileClaim } from '../../config/consent.ts';
 import { requireApproval } from '../../workspace/consent.ts';
 import { DESTINATION_FACT, learnBackupState, type SharedDestination, sharedDestination } from './backup-facts.ts';
 import { clusterFolders, describeClusters } from '../../swarm/backups/clusters.ts';
+import { operatorKeys } from '../../planning/members/members.ts';
+import { readStoreFile } from '../../state/store-file.ts';
 
 export interface DestinationChoice extends StoreChoice {
   /** A directory or `s3://` URL. Default: that of the schedule, or else the last one used. */
@@ -256,9 +258,17 @@ async function unwrapKeys(store: FileStore, given: Identities): Promise<string[]
   return keys;
 }
 
-/** Stores the backup key for each recipient, who can then open every backup in the destination. */
-export async function shareKey({ store, identities }: OpenDestination, recipients: readonly string[]): Promise<void> {
-  for (const recipient of recipients)
+/**
+ * Stores the backup key for each recipient, who can then open every backup in the destination. The operators of a store
+ * count too, so that its loss does not take the backups with it.
+ */
+export async function shareKey(
+  ws: WorkspaceView,
+  { store, identities }: OpenDestination,
+  recipients: readonly string[],
+): Promise<void> {
+  const operators = operatorKeys(readStoreFile(ws.cluster().files)?.members ?? {});
+  for (const recipient of new Set([...recipients, ...operators]))
     await store.put(
       `keys/${computeHash('sha256', recipient).slice(0, 16)}.age`,
       await encrypt(Buffer.from(`${identities.keys.join('\n')}\n`), [recipient]),

@@ -31,6 +31,7 @@ import {
 } from './formats/separate-files.ts';
 import { type FileSearch, isNamedFile, isStoredObject, openNamedFile } from './formats/named-file.ts';
 import { isStoreUrl, knownPlaces } from './store-access.ts';
+import { foldersOfKeys } from './key-folders.ts';
 
 export interface BackupChoice extends DestinationChoice {
   /** An ID, a name or `latest`. */
@@ -75,8 +76,11 @@ async function listDestination(ws: WorkspaceView, search: Search): Promise<Catal
   }
 
   const followsMoves = search.id === 'latest' && search.purpose !== 'data';
-  const catalog = followsMoves ? await listAcrossMoves(ws, destination, search) : await listFullBackups(destination);
-  return { catalogs: [catalog], notFound: noBackups(destination.to) };
+  const [newest = destination, ...earlier] = await foldersOfKeys(ws, destination, search);
+  const catalog = followsMoves ? await listAcrossMoves(ws, newest, search) : await listFullBackups(newest);
+  const entries = [...catalog.entries];
+  for (const folder of earlier) entries.push(...(await listFullBackups(folder)).entries);
+  return { catalogs: [{ ...catalog, entries }], notFound: noBackups(destination.to) };
 }
 
 /** The destinations that a location of separate files stands for. Undefined is the default one. */

@@ -12,13 +12,21 @@ const POINTER = 'moved.json';
 const POINTER_BYTES_MAX = 16_384;
 const Pointer = v.object({ ...SharedDestination.entries, isSameEndpoint: v.boolean() });
 
+export function writePointer(former: OpenDestination, { to, access }: OpenDestination): Promise<void> {
+  const endpoint = access?.endpoint ?? undefined;
+  const isSameEndpoint = (former.access?.endpoint ?? undefined) === endpoint;
+  const pointer = { to, endpoint, region: access?.region, isSameEndpoint };
+  return former.store.put(POINTER, signDocument(former.keys, POINTER, pointer));
+}
+
 /** Only warns if that fails, because the former store may be the reason for the move. */
 export async function leavePointer(
   ws: WorkspaceView,
   former: SharedDestination | undefined,
-  { to, access, store }: OpenDestination,
+  next: OpenDestination,
   { identity, key }: DestinationChoice,
 ): Promise<void> {
+  const { to, access, store } = next;
   await store.remove(POINTER);
   const endpoint = access?.endpoint ?? undefined;
   if (former === undefined || former.to === to) return;
@@ -28,10 +36,7 @@ export async function leavePointer(
   const reused = isSameEndpoint ? { endpoint, key } : {};
   try {
     const old = await openDestination(ws, { ...reused, identity, location: former.to, shared: former });
-    await old.store.put(
-      POINTER,
-      signDocument(old.keys, POINTER, { to, endpoint, region: access?.region, isSameEndpoint }),
-    );
+    await writePointer(old, next);
   } catch (error) {
     ws.tell(
       'old_backup',

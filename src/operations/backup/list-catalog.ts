@@ -1,5 +1,6 @@
 /** `belt backup ls`, `show` and `verify`, for every format. They require no running cluster. */
 import { existsSync } from 'node:fs';
+import { memoize } from 'es-toolkit';
 
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { chooseBackup } from '../../planning/backups/choose.ts';
@@ -33,10 +34,10 @@ export async function listCatalog(ws: WorkspaceView, choice: DestinationChoice):
   const { result: latest, warnings } = chooseBackup<AnyEntry>(list, search);
 
   const rows: CatalogRow[] = [];
-  const describe = full[0] && describerIn(full[0].catalog);
+  const describerFor = memoize(describerIn);
   for (const one of full) {
     if (one.error !== null) ws.tell('backup_damaged', `Backup ${one.id} is unreadable: ${one.error.message}`);
-    if (one.entry !== null && describe !== undefined) rows.push({ ...describe(one.entry), isLatest: one === latest });
+    if (one.entry !== null) rows.push({ ...describerFor(one.catalog)(one.entry), isLatest: one === latest });
   }
   for (const one of list.files) rows.push({ ...describeFile(ws, one, one.open), isLatest: one === latest });
 

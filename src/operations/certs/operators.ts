@@ -21,6 +21,8 @@ import { requireCorrectClock } from '../../swarm/client/clocks.ts';
 import { renewOwnCertificate } from './renew-own.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { writeSecretFiles } from '../keys/secret-files.ts';
+import { noteKeyHolder, warnOfKeys } from './key-holders.ts';
+import { noteUnrecorded, recordPending } from './unrecorded.ts';
 
 /** Another operator, whose certificate, key and root certificate are written to a directory. */
 export interface OtherOperator {
@@ -101,12 +103,13 @@ export interface OperatorBundle extends Omit<IssuedOperator, 'folder'> {
 /** Issues a certificate for another operator, and bundles it with the local cluster state. */
 export async function issueForOperator(
   ws: Workspace,
-  other: Pick<OtherOperator, 'name' | 'role'>,
+  other: Pick<OtherOperator, 'name' | 'role'> & { readonly getsKeys?: boolean },
 ): Promise<OperatorBundle> {
   const created = await withSwarmAccess(ws, async (access) => {
     await requireCorrectClock(access.swarm, ws.ports.now);
     return buildOperatorFiles(ws, access, other);
   });
+  if (other.role === 'operator') await noteKeyHolder(ws, created.name, { getsKeys: other.getsKeys === true });
   return { ...created, ...(await recordIssued(ws, created.name, created.files['operator.crt'])) };
 }
 
@@ -130,6 +133,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
     await ws.ask({ code: 'revoke_own', message, default: false });
   }
   return withSwarm(ws, ws.cluster(), async (swarm) => {
+    if (!ws.choice.dryRun) await recordPending(files, swarm);
     const operators = await listOperators(swarm);
     const holder = [which, `${READER}${which}`].find((one) => operators.some(({ name }) => name === one));
     const isName = holder !== undefined;
@@ -140,19 +144,43 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
       });
     await confirmFacts(ws, { readOnly: true });
     await propose(ws, stepOn('update', [holder ?? which], 'revoke the certificate'));
-    const { serials } = await swarm.cluster('certs.revoke', { which: isName ? `operator:${holder}` : which });
-    if (isName) swarm.cache.shutOutOperator(holder, ws.ports.now());
-    const unnotified = await swarm.tellRevoked();
-    if (unnotified.length > 0)
-      ws.tell(
-        'revocation_unheard',
-        `Failed to reach ${compressNames(unnotified)}. Machines outside the swarm accept the revoked certificate until belt next contacts them.`,
-      );
-
-    const revoked = operators.filter(({ serial, revokedAt }) => revokedAt !== null || serials.includes(serial));
-    await requireSaved(ws, revoked);
+    const name = holder ?? operators.find(({ serial }) => serial === which)?.name;
+    const serials = await revoke(ws, swarm, operators, holder === undefined ? { serial: which } : { names: [holder] });
+    warnOfKeys(ws, name ?? '');
     return serials;
   });
+}
+
+/** Revokes every certificate with one of these names. A name without a certificate is no error. */
+export async function revokeByName(ws: WorkspaceView, swarm: Swarm, names: readonly string[]): Promise<void> {
+  const own = ownCertificate(ws.cluster().files).name;
+  await revoke(ws, swarm, await listOperators(swarm), { names: names.filter((name) => name !== own) });
+}
+
+async function revoke(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  operators: Awaited<ReturnType<typeof listOperators>>,
+  { names = [], serial }: { readonly names?: readonly string[]; readonly serial?: string },
+): Promise<string[]> {
+  const listed = names.filter((name) => operators.some((one) => one.name === name));
+  const serials: string[] = [];
+  for (const which of serial === undefined ? listed.map((name) => `operator:${name}`) : [serial])
+    serials.push(...(await swarm.cluster('certs.revoke', { which })).serials);
+  for (const name of names) swarm.cache.shutOutOperator(name, ws.ports.now());
+
+  const unnotified = await swarm.tellRevoked();
+  if (unnotified.length > 0)
+    ws.tell(
+      'revocation_unheard',
+      `Failed to reach ${compressNames(unnotified)}. Machines outside the swarm accept the revoked certificate until belt next contacts them.`,
+    );
+
+  await requireSaved(
+    ws,
+    operators.filter((one) => one.revokedAt !== null || serials.includes(one.serial)),
+  );
+  return serials;
 }
 
 /** Throws `partly` if the backup destination has not learned the revocations. */
@@ -238,7 +266,10 @@ async function record(
   fresh: { readonly name: string; readonly serial: string },
 ): Promise<PreviousCertificate[] | null> {
   try {
-    if (!(await swarm.formed())) return null;
+    if (!(await swarm.formed())) {
+      noteUnrecorded(ws.cluster().files, [certificate]);
+      return null;
+    }
     await swarm.cluster('certs.record', { certificate });
     const now = new Date(ws.ports.now()).toISOString();
     const valid = (await listOperators(swarm)).filter(
@@ -249,9 +280,10 @@ async function record(
   } catch (error) {
     // If the managers' certificates are not valid on this computer, its clock may have misdated the new one.
     if (!isBeltError(error) || error.code === 'certificate') throw error;
+    noteUnrecorded(ws.cluster().files, [certificate]);
     ws.tell(
       'certificate_unlisted',
-      `Failed to record the certificate in the cluster (${error.message}). It can only be revoked with belt certs rotate.`,
+      `Failed to record the certificate in the cluster (${error.message}). The next command in this folder that reaches the managers records it.`,
     );
     return null;
   }

@@ -3,21 +3,20 @@
  * both from then on, changes to a certificate of the new one when that signs, and drops the old one last. After a crash
  * each part is found where it stands.
  */
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 
 import { createAuthority, exportKey, readPem, type Authority } from '../../certs/authority.ts';
-import { signedByOne, splitPem } from '../../certs/identity.ts';
+import { signedByOne } from '../../certs/identity.ts';
 import { realPace } from '../../concurrency/clock.ts';
 import { whileFailing } from '../../concurrency/poll.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
-import { replaceFileSync } from '../../files/atomic-file.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import { startHint } from '../../machines/start-hint.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { Report } from '../../machines/progress.ts';
-import { ownCertificate } from '../../workspace/cluster-credentials.ts';
+import { ownCertificate, readRoots } from '../../workspace/cluster-credentials.ts';
 import type { Preview } from '../preview.ts';
 import { rotateSteps } from '../../planning/swarm/rotate-steps.ts';
 import { hasQuorum, noSwarm } from '../../planning/swarm/survey.ts';
@@ -26,11 +25,13 @@ import { runPlan } from '../../workspace/run-plan.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { CA_PASSPHRASE, issueOperator } from '../../workspace/new-cluster.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
-import { addRetired } from '../backup-store/backup-trust.ts';
+import { withRetired } from '../backup-store/backup-trust.ts';
 import { endWithPreview } from '../preview.ts';
 import { nextFiles, readNextAuthority } from '../../workspace/next-authority.ts';
 import { tryUpdatingController } from '../controller/install-controller.ts';
 import { requireCorrectClock } from '../../swarm/client/clocks.ts';
+import { writeKeys } from '../../workspace/write-keys.ts';
+import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
 
 type Status = CallResult<'ca.status'>;
 const LOOK_MS = 300;
@@ -49,16 +50,14 @@ const PHASES = ['trust', 'reissue', 'retire'] as const;
  */
 export async function rotateAuthority(ctx: Workspace, timeoutMs: number): Promise<Status> {
   if (ctx.choice.dryRun) endWithPreview(ctx, await previewRotation(ctx));
+  // The controller gets all of this folder's keys.
+  requireCurrentSshKey(ctx);
   await needManagers(ctx);
   return ctx.during('renew', 'rotating the CA', null, (report) => rotate(ctx, timeoutMs, report));
 }
 
 async function rotate(ctx: Workspace, timeoutMs: number, report: Report): Promise<Status> {
-  const next = await ctx.change(({ files, store }) => {
-    const made = nextAuthority(ctx, files, store.state.cluster.id);
-    trust(files, [...splitPem(readFileSync(files.caCertificate, 'utf8')), made.certificate]);
-    return Promise.resolve(made);
-  });
+  const next = await ctx.change(({ files, store }) => nextAuthority(ctx, files, store.state.cluster.id));
   const ask: Ask = (act) => asEither(ctx, next, () => withSwarm(ctx, ctx.cluster(), act));
   const steps = await ask(planFor);
 
@@ -137,15 +136,13 @@ async function dropOld(ctx: Workspace, next: Authority, ask: Ask): Promise<void>
     return swarm.recordOwn();
   });
   await briefly(ctx, ({ files }) => {
-    const former = splitPem(readFileSync(files.caCertificate, 'utf8')).filter(
-      (root) => root.trim() !== next.certificate.trim(),
-    );
-    addRetired(
-      files,
-      former.map((root) => ({ root, at: ctx.ports.now() })),
-    );
-    trust(files, [next.certificate]);
-    for (const file of nextFiles(files)) rmSync(file, { force: true });
+    const former = readRoots(files).filter((root) => root.trim() !== next.certificate.trim());
+    const retired = former.map((root) => ({ root, at: ctx.ports.now() }));
+    return writeKeys(ctx, {
+      ...withRetired(files, retired),
+      [files.caCertificate]: rootsText([next.certificate]),
+      ...Object.fromEntries(nextFiles(files).map((file) => [file, null])),
+    });
   });
 }
 
@@ -187,39 +184,45 @@ export function rotationLeft(
  * Locks the cluster for a moment, after the present holder. Rejects with `locked` where that takes longer than a
  * command should.
  */
-function briefly(ctx: Workspace, act: (open: { readonly files: ClusterFiles }) => void): Promise<void> {
-  return whileFailing('locked', () => ctx.change((open) => Promise.resolve(act(open))), LOCKED, ctx.signal);
+function briefly(ctx: Workspace, act: (open: { readonly files: ClusterFiles }) => Promise<void>): Promise<void> {
+  return whileFailing('locked', () => ctx.change(act), LOCKED, ctx.signal);
 }
 
 /** The CA to come: the one a run before this has made, or a new one, its key on disk before its certificate. */
-function nextAuthority(ctx: WorkspaceView, files: ClusterFiles, clusterId: string): Authority {
+async function nextAuthority(ctx: WorkspaceView, files: ClusterFiles, clusterId: string): Promise<Authority> {
   const passphrase = ctx.ports.env[CA_PASSPHRASE] || undefined;
   const [certificate, key] = nextFiles(files);
+  const roots = readRoots(files);
   const begun = readNextAuthority(files, passphrase);
-  if (begun !== null) return begun;
+  if (begun !== null && roots.some((root) => root.trim() === begun.certificate.trim())) return begun;
 
-  const current = readPem(readFileSync(files.caCertificate, 'utf8'));
-  const generation = Number(/CN=belt CA (\d+)/.exec(current.subject)?.[1] ?? 1) + 1;
-  const next = createAuthority(clusterId, ctx.ports.now(), generation);
-  replaceFileSync(key, exportKey(next, passphrase));
-  replaceFileSync(certificate, next.certificate);
+  const generation = Number(/CN=belt CA (\d+)/.exec(readPem(roots[0] ?? '').subject)?.[1] ?? 1) + 1;
+  const next = begun ?? createAuthority(clusterId, ctx.ports.now(), generation);
+  await writeKeys(ctx, {
+    [key]: exportKey(next, passphrase),
+    [certificate]: next.certificate,
+    [files.caCertificate]: rootsText([...roots, next.certificate]),
+  });
   return next;
 }
 
 /** The roots the operator's side trusts, the signing one first. */
-function trust(files: ClusterFiles, roots: readonly string[]): void {
-  const text = [...new Set(roots.map((root) => `${root.trim()}\n`))].join('');
-  if (readFileSync(files.caCertificate, 'utf8') !== text) replaceFileSync(files.caCertificate, text);
-}
+const rootsText = (roots: readonly string[]): string => [...new Set(roots.map((root) => `${root.trim()}\n`))].join('');
 
 /** From now on the new CA signs here too, and the operator's own certificate is of it. */
 async function changeOver(ctx: Workspace, next: Authority): Promise<void> {
-  if (holdsOne(ctx.cluster().files, next)) return;
+  // A member of a store can get a certificate of the new CA before the keys change.
+  const isDone = (files: ClusterFiles): boolean =>
+    holdsOne(files, next) && readRoots(files)[0]?.trim() === next.certificate.trim();
+  if (isDone(ctx.cluster().files)) return;
+
   const passphrase = ctx.ports.env[CA_PASSPHRASE] || undefined;
-  await briefly(ctx, ({ files }) => {
-    if (holdsOne(files, next)) return;
-    trust(files, [next.certificate, ...splitPem(readFileSync(files.caCertificate, 'utf8'))]);
-    replaceFileSync(files.caKey, exportKey(next, passphrase));
+  await briefly(ctx, async ({ files }) => {
+    if (isDone(files)) return;
+    await writeKeys(ctx, {
+      [files.caKey]: exportKey(next, passphrase),
+      [files.caCertificate]: rootsText([next.certificate, ...readRoots(files)]),
+    });
     issueOperator(files, next, ownCertificate(files).name, ctx.ports.now());
   });
 }

@@ -43,6 +43,7 @@ import { beforeRemoval, readLastingKeys } from '../declaration/kind-hooks.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { preparedAmong } from '../../provision/prepared-images.ts';
 import { deleteSnapshot, destroyMachine } from '../../planning/steps/grants.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
   /** Implies the next two options and `--allow-data-loss`, and ignores every failure to list or remove a cloud resource. */
@@ -103,6 +104,7 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
     try {
       await destroyAll(ws, store, found, options);
       removeContext(ws, { cluster: name, clusterId: store.state.cluster.id });
+      if (hasStore(ws)) await (await ws.ports.keyStore?.())?.closeStore(ws);
       if (backups === 'keep') keepBackups(ws, found.cluster);
       forgetCluster(ws, name);
     } finally {

@@ -1,11 +1,9 @@
 /** Updates a cluster's folder from a newer export of the same cluster. */
-import { copyFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
-import path from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
 
 import { readPem } from '../../certs/authority.ts';
 import { issuedAt, factsOf, splitPem } from '../../certs/identity.ts';
 import { BeltError, cmd } from '../../errors.ts';
-import { replaceFileSync } from '../../files/atomic-file.ts';
 import { editYaml, valueAt } from '../../input/yaml-edit.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 import { configData } from '../../config/config-file.ts';
@@ -14,6 +12,7 @@ import { replaceOperator } from '../../workspace/cluster-credentials.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { hasFactsCache } from '../../workspace/facts/place.ts';
 import { updateFactsCache } from '../../workspace/facts/cache.ts';
+import { keepCopy, replaceInFolder } from '../keys/bundle.ts';
 
 type Members = ReadonlyMap<string, string>;
 const textIn = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
@@ -61,13 +60,9 @@ export async function updateImported(from: Workspace, exported: ClusterState, me
     const config = mergedConfig(textIn(files.config), members.get('config.yml') ?? '');
     // The exported values are not edits, and may be older than the cluster's.
     if (hasFactsCache(ws)) updateFactsCache(ws, () => ({ bases: {} }));
-    const saved = path.join(files.folder, 'before-import');
-    mkdirSync(saved, { recursive: true, mode: 0o700 });
     for (const [member, text] of new Map([...members, ['config.yml', config]])) {
-      const file = path.join(files.folder, member);
-      if (textIn(file) === text) continue;
-      if (existsSync(file)) copyFileSync(file, path.join(saved, member));
-      if (!/^(state\.json|operator\.)/.test(member)) replaceFileSync(file, text);
+      if (/^(state\.json|operator\.)/.test(member)) keepCopy(files.folder, member, text);
+      else replaceInFolder(files.folder, member, text);
     }
     await store.change((state) => {
       // Machines that were created here after the export are not in it.

@@ -22,6 +22,7 @@ import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/group
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { readNextAuthority } from '../../workspace/next-authority.ts';
 import { CA_PASSPHRASE } from '../../workspace/new-cluster.ts';
+import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
 
 export interface SecretsRequest {
   /** `NAME` or `NAME=VALUE` of further environment variables. */
@@ -52,6 +53,7 @@ const base64 = (content: string | Buffer): string => Buffer.from(content).toStri
 export function clusterKeys(ws: WorkspaceView, access: SwarmAccess): ControllerSecrets['files'] {
   const { name, files, state } = ws.cluster();
   if (!existsSync(files.sshKey)) throw noSshKey(files.sshKey);
+  requireCurrentSshKey(ws);
   const next = readNextAuthority(files, ws.ports.env[CA_PASSPHRASE] || undefined);
   const content = {
     'state.json': encodeState({ ...state, machines: {}, orders: {}, hostKeys: {}, removals: {}, resizing: [] }),

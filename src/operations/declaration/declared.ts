@@ -1,4 +1,5 @@
 /** Finds and reads the cluster file. */
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 
 import { BeltError, cmd } from '../../errors.ts';
@@ -14,6 +15,7 @@ import { configData } from '../../config/config-file.ts';
 import { declaredDrivers, groupDrivers, namesDriver } from '../../planning/groups/providers.ts';
 import { findDriver } from '../../../drivers/registry.ts';
 import { readPiped } from './piped-file.ts';
+import type { FileInFolder } from '../../workspace/key-store-port.ts';
 
 export interface Declared extends Declaration {
   /** A workspace for the declared cluster. Only flags and environment variables override the file's keys. */
@@ -79,6 +81,10 @@ export async function readDeclared(
         hint: requested.without,
       },
     );
+  await openDeclaredStore(ws.with({ cluster: cluster ?? ws.clusterName }), declaration, {
+    file,
+    folder: path.dirname(found),
+  });
   reportSelection(ws, cluster, fileArg);
   const edited = file.content === read.content ? null : { path: found, before: read.content, content: file.content };
   const choice = { ...ws.choice, cluster: cluster ?? ws.clusterName, declared: configOf(file) };
@@ -89,6 +95,12 @@ export async function readDeclared(
   );
   reportGroupImages(scoped, declaration.groups, file.name);
   return { ...declaration, ws: scoped, path: found, edited, placeOf: (key) => placeOfKey(file, key.split('.')) };
+}
+
+/** A file that omits `store` keeps the one that the folder knows. */
+async function openDeclaredStore(ws: Workspace, { sections }: Declaration, found: FileInFolder): Promise<void> {
+  const hasStore = sections.store !== undefined || existsSync(clusterFiles(ws.home, ws.clusterName).storeCache);
+  if (hasStore && ws.choice.grant === undefined) await (await ws.ports.keyStore?.())?.open(ws, found);
 }
 
 /** A cluster that does not exist yet is left out, because `apply` makes it the current one. */

@@ -118,6 +118,8 @@ export interface ApplyInput extends KindInput {
 export interface KindApply {
   /** Refuses before the confirmation. The cluster may not exist yet. */
   readonly check?: (input: ApplyInput) => Promise<void>;
+  /** Runs when the cluster's folder exists, before any machine changes. */
+  readonly beforeMachines?: (input: ApplyInput) => Promise<void>;
   /** Runs under the lease, when the swarm exists and before the groups change. */
   readonly beforeGroups?: (input: ApplyInput, swarm: Swarm) => Promise<void>;
   /** Runs under the lease, when the groups match the file. */
@@ -153,7 +155,7 @@ export interface RestoredCredentials {
 export interface KindRestore {
   /** Whether the backup has anything for `run`. */
   readonly isRequired: (setup: ClusterSetup) => boolean;
-  readonly credentials?: (saved: SavedCluster) => Promise<RestoredCredentials>;
+  readonly credentials?: (ws: Workspace, saved: SavedCluster) => Promise<RestoredCredentials>;
   /** Runs under the lease, before the controller starts. Returns warnings. */
   readonly run: (ws: Workspace, swarm: Swarm, saved: SavedCluster) => Promise<readonly string[]>;
   /** Why the resources do not serve the healthy services yet. A restore waits until the list is empty. */

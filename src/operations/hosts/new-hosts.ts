@@ -17,6 +17,7 @@ import {
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { type OwnLogin, onHosts, ownLogin } from './host-shells.ts';
 import { entryFor, isHidden, ownRoute } from './routes.ts';
+import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
 
 export interface NewHost {
   /** As the user wrote it. */
@@ -90,6 +91,7 @@ export async function inspectTargets(
 
 /** Authorizes the cluster's SSH key. Idempotent. */
 export async function authorizeHosts(ws: WorkspaceView, hosts: readonly NewHost[]): Promise<void> {
+  requireCurrentSshKey(ws);
   const key = clusterPublicKey(ws.cluster().files);
   throwFailure(await onHosts(ws, hosts, ({ login }) => authorizeKey(login.shell, key, 'add')));
   for (const { name, login } of hosts) {

@@ -1,19 +1,23 @@
 /** The cluster's keys that others may have, or that this computer lacks. */
+import { existsSync } from 'node:fs';
+
 import { cmd, type Command } from '../../hint.ts';
 import { shellLine, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
 import { keysRecord } from '../../swarm/records/keys.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
 import { readNodeRows } from '../engines/node-readings.ts';
+import type { ClusterFiles } from '../../state/cluster.ts';
+import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 
 const keyCheck: ProblemCheck = {
-  scopes: ['exposed-key/node', 'outdated-key/ssh'],
+  scopes: ['exposed-key/node'],
   isThorough: true,
   async run({ ws, swarm, status, read }) {
     const { diskExists, keyIdsOf } = await import('../../workspace/former-managers.ts');
     const { files, state } = ws.cluster();
     const own = keyIdsOf(files);
-    const { ssh = null, former = [] } = await keysRecord.value(swarm);
+    const { ssh, former } = await keysRecord.value(swarm);
 
     const problems: Problem[] = [];
     // A machine that has rejoined has the keys by right, or its agent has deleted them.
@@ -39,12 +43,38 @@ const keyCheck: ProblemCheck = {
         );
     }
 
-    if (ssh !== null && own.ssh !== null && own.ssh !== ssh) {
-      const message =
-        "This directory's SSH key is not the cluster's current one. Import a new export from the operator who rotated it.";
-      problems.push(warning('outdated-key/ssh', message, cmd`belt cluster import`, { kind: 'key', name: 'ssh_key' }));
-    }
     return { problems };
+  },
+};
+
+/** belt 0.8 recorded only the new key of a rotation, and so does the recreation of a lost folder. */
+async function differsFromRecord(files: ClusterFiles, swarm: RecordClient): Promise<boolean> {
+  const { keyIdsOf } = await import('../../workspace/former-managers.ts');
+  const { ssh } = await keysRecord.value(swarm);
+  return ssh !== null && ssh !== keyIdsOf(files).ssh && !existsSync(files.storeCache);
+}
+
+const ownKeyCheck: ProblemCheck = {
+  scopes: ['outdated-key/ssh', 'missing-key/ssh'],
+  async run({ ws, swarm, files, isThorough }) {
+    const { hasRetiredSshKey, retiredKeyError } = await import('../../workspace/current-keys.ts');
+    const { ownCertificate } = await import('../../workspace/cluster-credentials.ts');
+    if (ownCertificate(files).role !== 'operator') return { problems: [] };
+
+    const subject = { kind: 'key', name: 'ssh_key' } as const;
+    if (![files.sshKey, files.caKey].every(existsSync)) {
+      const message =
+        'This folder lacks the CA or SSH key, so it cannot add or recover nodes. Ask for an export with --with-keys';
+      const problem = warning('missing-key/ssh', message, cmd`belt cluster export --help`, subject);
+      // An export without keys is a deliberate choice.
+      return { problems: [{ ...problem, severity: existsSync(files.caKey) ? 'warning' : 'notice' }] };
+    }
+    const isOutdated = hasRetiredSshKey(ws) || (isThorough && (await differsFromRecord(files, swarm)));
+    if (!isOutdated) return { problems: [], unknown: isThorough ? [] : ['outdated-key/ssh'] };
+
+    const { message, hint } = retiredKeyError(ws);
+    const command = hint?.commands?.[0] ?? cmd`belt plan`;
+    return { problems: [warning('outdated-key/ssh', `${message}. ${hint?.text}`, command, subject)] };
   },
 };
 
@@ -65,4 +95,4 @@ const imageCheck: ProblemCheck = {
   },
 };
 
-export const KEY_CHECKS: readonly ProblemCheck[] = [imageCheck, keyCheck];
+export const KEY_CHECKS: readonly ProblemCheck[] = [imageCheck, keyCheck, ownKeyCheck];

@@ -9,6 +9,7 @@ import { establishedGeneration } from '../../workspace/generation/own-generation
 import { requireNewestGeneration } from '../../workspace/generation/require-newest.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { markClouds } from '../deferred/marks.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 
 export { finishMarks } from '../deferred/marks.ts';
 
@@ -45,5 +46,7 @@ export async function startGeneration(ws: WorkspaceView, side: NewSide): Promise
     ws,
     places.map((driver) => ({ kind: 'mark', driver, isDone: false })),
   );
+  // A folder that misses a marked generation is refused, so the store learns it first.
+  if (hasStore(ws)) await (await ws.ports.keyStore?.())?.uploadLocation(ws);
   await markClouds(ws, managers);
 }

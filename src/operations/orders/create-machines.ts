@@ -38,6 +38,7 @@ import { type FailedCreate, rollBackCreate } from './roll-back-create.ts';
 import { checkUserData, cloudInitFile, userDataOf } from './user-data.ts';
 import { isolatedListers } from '../../workspace/provider-outage.ts';
 import { protectProject } from '../keys/ignore-files.ts';
+import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
 
 export interface CreateOptions {
   /** Whether to wait until the machines are active, up to the request's timeout. */
@@ -147,6 +148,7 @@ async function createFromImage(
     if (network.hasRules(driver.name)) await recordRules(open.store, network.plan);
   }
   // Later, a cloud's usage may still count machines that the cluster has just removed or ordered.
+  if (plan.orders.length > 0) requireCurrentSshKey(ws);
   const isFirst = driversInPlay(open.store.state).length === 0;
   if (choice.rollback && isFirst) await requireQuotas(ws, request, request.ask.machines);
   else await warnAboutQuotas(ws, request, plan);

@@ -3,6 +3,7 @@ import { backupSchedules } from '../backup-schedules/kind.ts';
 import type { ResourceKind } from '../declaration/resource-kind.ts';
 import { deferredWork } from '../deferred/kind.ts';
 import { loadBalancers } from '../load-balancers/kind.ts';
+import { storeMembers } from '../members/kind.ts';
 import { notifications } from '../notify/kind.ts';
 import { deployTokens } from '../tokens/kind.ts';
 import { dnsRecords } from '../dns/kind.ts';
@@ -29,4 +30,5 @@ export const KINDS: readonly Required<ResourceKind>[] = [
   deferredWork,
   machineSettings,
   firewallRules,
+  storeMembers,
 ];

@@ -16,6 +16,10 @@ export interface OperationDefinition {
    * stops managers must declare that to the link, or a later step could inherit a dead connection.
    */
   readonly readsFirst?: keyof typeof FIRST_READS;
+  /** It uses no cluster, so the store stays closed. */
+  readonly needsNoKeys?: true;
+  /** It opens the store itself, when it has read its cluster file. */
+  readonly opensStore?: true;
   /** Its steps share no survey of the managers. */
   readonly addsManagers?: true;
   /** Afterwards belt tries the work that waits for a region. `patient` also asks the managers whether there is any. */
@@ -31,7 +35,9 @@ const ANY_AGENT = { oldAgents: 'allow' } as const;
 /** An outage is no time for a refusal. */
 const RECOVERS = { oldAgents: 'upgrade' } as const;
 /** Uses no machines of the current cluster. */
-const OFFLINE = { inventory: 'cached', ...ANY_AGENT } as const;
+const LOCAL = { inventory: 'cached', ...ANY_AGENT } as const;
+/** Uses no keys either. */
+const OFFLINE = { ...LOCAL, needsNoKeys: true } as const;
 /** Refreshes the inventory itself, after it has selected a cluster or with the clouds' lists. */
 const OWN_REFRESH = { inventory: 'cached' } as const;
 /** Operators use it to find out why the managers are down. */
@@ -47,11 +53,11 @@ const MOVES_CONTEXT = { movesContext: true } as const;
 /** The differences from the default. A first word, such as `swarm`, also applies to its subcommands. */
 export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> = {
   active: DIAGNOSTIC,
-  apply: { ...OWN_REFRESH, ...CATCHES_UP, ...MOVES_CONTEXT, readsFirst: 'none' },
+  apply: { ...OWN_REFRESH, ...CATCHES_UP, ...MOVES_CONTEXT, readsFirst: 'none', opensStore: true },
   backup: EARLY,
   'backup create': { ...CATCHES_UP, readsFirst: 'backup' },
   'backup drill': ANY_AGENT,
-  'backup extract': OFFLINE,
+  'backup extract': LOCAL,
   'backup ls': ANY_AGENT,
   'backup restore': { ...MOVES_CONTEXT, ...CATCHES_UP, ...RECOVERS },
   'backup schedule': ANY_AGENT,
@@ -63,11 +69,11 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'cluster config': { ...EARLY, ...ANY_AGENT },
   'cluster detach': OWN_REFRESH,
   'cluster import': OFFLINE,
-  'cluster ls': OFFLINE,
-  'cluster new': OFFLINE,
+  'cluster ls': LOCAL,
+  'cluster new': LOCAL,
   'cluster rm': { ...OWN_REFRESH, ...ANY_AGENT },
   'cluster update': { ...EARLY, ...ANY_AGENT },
-  'cluster use': OFFLINE,
+  'cluster use': LOCAL,
   completion: OFFLINE,
   context: ANY_AGENT,
   'controller policy': OFFLINE,
@@ -96,7 +102,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   ls: DIAGNOSTIC,
   'network apply': { catchesUp: 'patient' },
   pause: ANY_AGENT,
-  plan: { ...OWN_REFRESH, precedesSwarm: true, readsFirst: 'none' },
+  plan: { ...OWN_REFRESH, precedesSwarm: true, readsFirst: 'none', opensStore: true },
   recover: { ...OWN_REFRESH, ...CATCHES_UP, ...MOVES_CONTEXT, ...RECOVERS },
   restart: MOVES_CONTEXT,
   rm: { ...MOVES_CONTEXT, ...ANY_AGENT },
@@ -133,7 +139,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'swarm upgrade': ANY_AGENT,
   topology: OFFLINE,
   unpause: ANY_AGENT,
-  use: OFFLINE,
+  use: LOCAL,
   'volume ls': { readsFirst: 'none' },
 };
 

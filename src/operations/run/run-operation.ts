@@ -16,6 +16,7 @@ import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import type { UnfinishedRestore } from '../../planning/recovery/unfinished.ts';
 import { refuseEarly } from '../../workspace/generation/fence.ts';
 import { DryRun } from '../../workspace/propose.ts';
+import { withStores } from './with-store.ts';
 
 const noticeSwarm = () => import('../hosts/notice-swarm.ts');
 
@@ -33,7 +34,7 @@ export async function runOperation<T>(ws: Workspace, act: (ws: Workspace) => Pro
   using link = await linkFor(ws);
   const linked = link === undefined ? ws : ws.with({ link });
 
-  if (!usesToken(ws)) return await runOnCluster(linked, act);
+  if (!usesToken(ws)) return await withStores(linked, () => runOnCluster(linked, act));
   const { withToken } = await import('../tokens/use-token.ts');
   return await withToken(linked, ({ env }, choice) => runOnCluster(linked.with(choice, { env }), act));
 }

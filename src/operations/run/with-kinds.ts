@@ -9,11 +9,12 @@ const marks: MarkChecks = {
 };
 
 /**
- * Adds what lower layers require of the features: the table of resource kinds, and the checks of a recovery's marks.
- * Both load on first use. The CLI, the library and the controller start with it.
+ * Adds what lower layers require of the features: the table of resource kinds, the checks of a recovery's marks, and the
+ * store. All load on first use. The CLI, the library and the controller start with it.
  */
 export const withKinds = (ports: Ports): KindPorts & { readonly marks: MarkChecks } => ({
   ...ports,
   marks,
+  keyStore: () => import('../store/open-store.ts'),
   kinds: async () => (await import('../resources/kinds.ts')).KINDS,
 });

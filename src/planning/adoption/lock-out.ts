@@ -35,6 +35,11 @@ export function lockOutSteps(exposure: Exposure): LockOutStep[] {
   if (!exposure.knowsSshKey)
     add("Remove the lost folder's key from authorized_keys on every machine. belt could not identify that key.");
 
+  // A schedule takes a backup after each rotation, and that backup has the new keys.
+  if (exposure.hasBackups)
+    add(
+      'Back up to a new destination with --new-key. Old backups, and the secrets in them, stay readable with the stolen backup.key.',
+    );
   add("Replace the cluster's SSH keys.", cmd`belt ssh-key rotate`);
   add("Replace belt's CA and join tokens. Every node must be running.", cmd`belt certs rotate`);
   if (exposure.hasEngines) add("Replace Docker's CA and join tokens.", cmd`belt docker swarm ca --rotate --quiet`);
@@ -46,10 +51,6 @@ export function lockOutSteps(exposure: Exposure): LockOutStep[] {
   if (exposure.hasController)
     add(
       'Give the controller the new credentials: rerun belt controller install, notify enable and log-store enable, if you use them.',
-    );
-  if (exposure.hasBackups)
-    add(
-      'Back up to a new destination with --new-key. Old backups, and the secrets in them, stay readable with the stolen backup.key.',
     );
   const names = holders.length === 0 ? '' : ` Certificates were issued to: ${holders.join(', ')}.`;
   add(`Every colleague and reader then requires a new export or certificate, and every pipeline a new token.${names}`);

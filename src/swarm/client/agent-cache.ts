@@ -44,6 +44,7 @@ const Book = v.object({
   restored: v.optional(v.nullable(v.string()), null),
 });
 type Book = v.InferOutput<typeof Book>;
+export type AgentRecords = Book;
 export type KnownManager = Book['managers'][number];
 
 /** A revoked certificate as the managers list it. */
@@ -87,6 +88,15 @@ export class AgentCache {
   constructor(file: string) {
     this.#file = file;
     this.#cache = read(file);
+  }
+
+  /** The whole file. */
+  get records(): AgentRecords {
+    return this.#cache;
+  }
+
+  replace(records: AgentRecords): void {
+    this.#change(() => records);
   }
 
   get managers(): readonly KnownManager[] {
@@ -284,6 +294,11 @@ function read(file: string): Book {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return EMPTY;
     throw new BeltError('disk', `Failed to read ${file}: ${(error as Error).message}`, { cause: error });
   }
+  return parseAgentRecords(text, file);
+}
+
+/** Throws `state_damaged` and `state_newer`. */
+export function parseAgentRecords(text: string, file: string): AgentRecords {
   try {
     const stored = JSON.parse(text) as { readonly version?: unknown } | null;
     // Version 2 added the epoch and the revocations, which the managers report again.

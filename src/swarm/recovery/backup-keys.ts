@@ -35,17 +35,24 @@ export function readIdentities(text: string, file: string): Identities {
   return { file, keys };
 }
 
-/** Reads the cluster's own identity, and creates it if it is missing. Concurrent runs get the same one. */
-export async function ownIdentities(file: string): Promise<Identities> {
+/** A new key, as age-keygen writes it. */
+export async function newIdentityText(): Promise<string> {
+  const { generateX25519Identity, identityToRecipient } = await import('age-encryption');
+  const key = await generateX25519Identity();
+  return `# public key: ${await identityToRecipient(key)}\n${key}\n`;
+}
+
+/** Reads an identity file, and creates it if it is missing, after `beforeUse`. Concurrent runs get the same key. */
+export async function ownIdentities(file: string, beforeUse?: (text: string) => Promise<void>): Promise<Identities> {
   const read = (): Identities => readIdentities(decodeUserText(readFileSync(file)), file);
   try {
     return read();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
   }
-  const { generateX25519Identity, identityToRecipient } = await import('age-encryption');
-  const key = await generateX25519Identity();
-  const created = writeTemporary(file, `# public key: ${await identityToRecipient(key)}\n${key}\n`);
+  const text = await newIdentityText();
+  await beforeUse?.(text);
+  const created = writeTemporary(file, text);
   try {
     linkSync(created, file);
   } catch (error) {

@@ -68,6 +68,12 @@ function requiredVersion({ facts }: FactsCache): FactsCache['version'] {
   return v.is(StoredGeneration, generation) && generation.hasAliases ? 2 : 1;
 }
 
+/** The file of a folder that knows these facts, and has compared no file of its own with them. */
+export function encodeFacts(facts: FactsCache['facts']): string {
+  const cache = { ...EMPTY, facts };
+  return `${JSON.stringify({ ...cache, version: requiredVersion(cache) })}\n`;
+}
+
 /** Writes the cache if it has changed. In a dry run or a read-only folder, only this process sees the change. */
 export function updateFactsCache(ws: FactsPlace, change: (cache: FactsCache) => Partial<FactsCache>): void {
   if (!clusterExists(ws.home, ws.clusterName)) return;

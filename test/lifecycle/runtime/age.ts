@@ -1,8 +1,21 @@
 /** Stands in for the package `age-encryption`. A file names its recipients in one line, and stays readable. */
+import { createPrivateKey } from 'node:crypto';
+import { fromBech32, toBech32 } from '@exodus/bytes/bech32.js';
+
 const HEADER = 'age-encryption.org/v1';
 let keys = 0;
 
-const recipientOf = (key) => `age1${key.slice(-58)}`;
+const X25519_PKCS8 = Buffer.from('302e020100300506032b656e04220420', 'hex');
+
+/** The members of a store have real keys, because belt computes with them. */
+function recipientOf(key) {
+  if (/\d{58}$/.test(key)) return `age1${key.slice(-58)}`;
+
+  const der = Buffer.concat([X25519_PKCS8, fromBech32(key.toLowerCase()).bytes]);
+  const { x } = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' }).export({ format: 'jwk' });
+  return toBech32('age', Buffer.from(x, 'base64url'));
+}
+
 const collect = async (chunks) => Buffer.concat(await Array.fromAsync(chunks));
 
 export const generateX25519Identity = async () => `AGE-SECRET-KEY-1${String(++keys).padStart(58, '0')}`;

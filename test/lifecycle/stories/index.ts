@@ -24,6 +24,7 @@ import { RUNBOOK_CLUSTER, RUNBOOK_STORIES } from './runbook.ts';
 import { CONSENT_STORIES, MANAGER_CONSENT_STORIES } from './consent.ts';
 import { PROTECTION_STORIES } from './protection.ts';
 import { JOURNAL_STORIES } from './journal.ts';
+import { STORE_STORIES } from './store.ts';
 
 const FOLDER = path.join(import.meta.dirname, 'transcripts');
 
@@ -35,6 +36,7 @@ export const stories = () =>
   [
     ...historiesOf(REPORT_STORIES, { ending: [HEALTHY] }),
     ...historiesOf({ ...VOLUME_STORIES, ...BACKUP_STORIES, ...RESTORE_STORIES, ...DISK_STORIES, ...MORE_DISK_STORIES }),
+    ...historiesOf(STORE_STORIES),
     ...historiesOf({ ...TAKEOVER_STORIES, ...RELEASE_STORIES, ...SWITCH_STORIES, ...UPDATE_STORIES }),
     ...historiesOf({ ...DATABASE_STORIES, ...NODE_STORIES }),
     ...historiesOf({ ...CONSENT_STORIES, ...SINGLE_MANAGER_STORIES }),

@@ -39,6 +39,12 @@ export function simulatedBucket(io, signal) {
       if (!key.startsWith(LOG_PREFIX)) observer.backups.stored(key, io.process);
       else if (key.endsWith('/positions.json')) io.world.logs.collected(io.process.positionsReadAt);
     }),
+    create: request('put', (key, body) => {
+      if (key in bucket) return false;
+      bucket[key] = Buffer.from(body).toString('latin1');
+      state.storedAt[key] = clock.now;
+      return true;
+    }),
     remove: request('remove', (key) => {
       if (key in bucket) checkObjectLoss(io.world, io.process, key);
       io.world.partition?.rules.checkRemoval(io.process, key);

@@ -17,7 +17,7 @@ import { cacheFacts } from '../../../workspace/facts/learn.ts';
 import { CA_PASSPHRASE, operatorName } from '../../../workspace/new-cluster.ts';
 import { agentCache } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import { createFolder } from '../../cluster/share-cluster.ts';
+import { createFolder } from '../../keys/bundle.ts';
 import { updateImported } from '../../cluster/update-imported.ts';
 import { configure } from '../../hosts/host-list.ts';
 import { type FolderRecovery, hasCurrentKeys } from './plan-recovery.ts';

@@ -56,6 +56,7 @@ import { dropData, noteMissing } from './missing-parts.ts';
 import { addStamps, stampData } from './stamp-data.ts';
 import { problemLine } from '../../../planning/problems/problem.ts';
 import { undoneProblem } from '../../backup-schedules/schedule-problems.ts';
+import { requireCurrentSshKey } from '../../../workspace/current-keys.ts';
 
 export interface CreateOptions extends WriteChoice {
   /** Additional age public keys that can decrypt the destination's backups. */
@@ -96,6 +97,7 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
     });
   await validateRecipients(options.recipients);
   if (!existsSync(files.caKey)) throw missingCaKey(files);
+  requireCurrentSshKey(ws);
   if (!(await hasSwarm(ws))) throw noSwarm();
   endDryRun(
     ws,
@@ -112,7 +114,7 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
   // No call goes to the managers while the data is saved, and an idle connection would be closed.
   using _pings = ws.choice.link?.connections.keepOpen();
   return await withBackupRun(ws, destination, 'Backing up', async (run) => {
-    await shareKey(destination, options.recipients);
+    await shareKey(ws, destination, options.recipients);
 
     const recordDestination = async (): Promise<void> => {
       rememberLocation(ws, destination, (run.state.schedule?.entry.to ?? destination.to) === destination.to);

@@ -1,5 +1,5 @@
 /** Recreates a lost cluster folder from a backup and its key. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
@@ -7,14 +7,12 @@ import { usesOwnServers } from '../../../machines/driver-traits.ts';
 import { caDigest } from '../../../certs/join-token.ts';
 import { splitPem } from '../../../certs/identity.ts';
 import { BeltError, cmd, failureIn, isBeltError } from '../../../errors.ts';
-import { replaceFileSync } from '../../../files/atomic-file.ts';
-import { clusterExists, clusterFiles } from '../../../state/cluster.ts';
-import { ensureHome, readCurrent, writeCurrent } from '../../../state/home.ts';
+import { clusterExists, clusterFiles, clusterPublicKey } from '../../../state/cluster.ts';
 import { portableConfig } from '../../../config/portable-config.ts';
-import { CA_PASSPHRASE, newCluster } from '../../../workspace/new-cluster.ts';
+import { CA_PASSPHRASE, operatorName } from '../../../workspace/new-cluster.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { OpenBackup } from '../../backup-store/backup-files.ts';
-import { addRetired } from '../../backup-store/backup-trust.ts';
+import { retiredText } from '../../backup-store/backup-trust.ts';
 import { ignoreSecrets } from '../../keys/secret-files.ts';
 import { cacheFacts } from '../../../workspace/facts/learn.ts';
 import type { Machine } from '../../../machines/machine.ts';
@@ -27,6 +25,14 @@ import type { BackupChoice } from '../../backup-store/list-backups.ts';
 import { type OpenState, openState } from '../../backup/inspect-backups.ts';
 import type { RestoreInputs } from './restore-inputs.ts';
 import { accessFacts, newestFacts } from '../../../planning/facts/fact.ts';
+import { loadAuthority, signKey } from '../../../certs/authority.ts';
+import { newKey } from '../../../certs/csr.ts';
+import { clusterClaim } from '../../../config/consent.ts';
+import { generateSshKeyPair } from '../../../ssh/key-pair.ts';
+import { emptyState } from '../../../state/state.ts';
+import { encodeState } from '../../../state/state-file.ts';
+import type { ClusterFolder, FullBackup } from '../../../swarm/recovery/backup-archive.ts';
+import { type Bundle, createFolder, readBundle } from '../../keys/bundle.ts';
 
 /**
  * Adds the swarm's network kind, which was fixed when the swarm was formed. Existing servers in one network keep `auto`,
@@ -47,6 +53,53 @@ export function restoredConfig(
   return portableConfig(keepsAuto ? [config] : [config, 'network: private']);
 }
 
+interface BackupKeys {
+  readonly backupKey: string | undefined;
+  readonly sshKey: { readonly private: string; readonly public: string } | null | undefined;
+}
+
+/** The files that an export with keys would have had. Keys that the user has already put into the folder stay. */
+function bundleOf(ws: Workspace, backup: FullBackup & { readonly folder: ClusterFolder }, keys: BackupKeys): Bundle {
+  const { agents, folder, machines } = backup;
+  const { env, now } = ws.ports;
+  const name = agents.clusterName;
+  const authority = loadAuthority(
+    splitPem(folder.caCertificate)[0] ?? '',
+    folder.caKey,
+    env[CA_PASSPHRASE] || undefined,
+  );
+
+  const { pem, publicKey } = newKey();
+  const operator = { cluster: authority.cluster, role: 'operator', name: operatorName(env) } as const;
+  const ssh = keys.sshKey
+    ? { privateKey: keys.sshKey.private, publicKey: keys.sshKey.public.trim() }
+    : generateSshKeyPair(`belt-${name}`);
+  const state = {
+    ...emptyState(name, authority.cluster, new Date(now()).toISOString()),
+    machines: Object.fromEntries(machines.map((machine) => [machine.name, machine])),
+    hostKeys: folder.hostKeys,
+  };
+
+  const bundle = new Map(
+    Object.entries({
+      'ca.key': folder.caKey,
+      'ca.crt': folder.caCertificate,
+      'operator.key': pem,
+      'operator.crt': signKey(authority, publicKey, operator, { nowMs: now() }).certificate,
+      ssh_key: ssh.privateKey,
+      'ssh_key.pub': `${ssh.publicKey}\n`,
+      'config.yml': restoredConfig(folder.config, machines, { isMesh: agents.mesh !== null }),
+      'state.json': encodeState(state),
+    }),
+  );
+  if (keys.backupKey !== undefined) bundle.set('backup.key', keys.backupKey);
+  if (folder.retired?.length) bundle.set('retired-cas.json', retiredText(folder.retired));
+
+  const present = readBundle(clusterFiles(ws.home, name).folder, ['backup.key', 'ssh_key', 'ssh_key.pub']);
+  const hasPair = present.has('ssh_key') && present.has('ssh_key.pub');
+  return new Map([...bundle, ...[...present].filter(([file]) => hasPair || file === 'backup.key')]);
+}
+
 /**
  * Recreates `.belt/<cluster>/` with its CA, configuration, machines and host keys, and with a new operator certificate
  * and, unless `keys` has one, a new SSH key. Does nothing if the cluster exists.
@@ -59,7 +112,7 @@ export async function clusterFromBackup(
   keys?: { readonly backupKey: string; readonly sshKey: { readonly private: string; readonly public: string } | null },
 ): Promise<void> {
   if (clusterExists(ws.home, ws.clusterName)) return;
-  const { agents, folder, machines } = backup;
+  const { agents, folder } = backup;
   const name = agents.clusterName;
   if (ws.choice.cluster !== undefined && ws.choice.cluster !== name)
     throw new BeltError('usage', `${file} is a backup of cluster ${name}, not of ${ws.choice.cluster}`, {
@@ -71,36 +124,21 @@ export async function clusterFromBackup(
       `${file} does not contain the cluster's CA, which is required to authenticate the nodes`,
       { hint: `Copy .belt/${name}/ from the computer where the cluster was created.` },
     );
-  const files = clusterFiles(ws.home, name);
   if (clusterExists(ws.home, name))
     throw new BeltError('usage', `Cluster ${name} already exists`, { hint: cmd`belt use ${name}` });
-  ensureHome(ws.home);
-  mkdirSync(files.folder, { recursive: true, mode: 0o700 });
-  replaceFileSync(files.caKey, folder.caKey);
-  replaceFileSync(files.caCertificate, folder.caCertificate);
-  replaceFileSync(files.config, restoredConfig(folder.config, machines, { isMesh: agents.mesh !== null }));
-  if (identity !== undefined && !existsSync(files.backupKey))
-    replaceFileSync(files.backupKey, readFileSync(path.resolve(ws.ports.cwd, identity), 'utf8'));
-  if (keys !== undefined && !existsSync(files.backupKey)) replaceFileSync(files.backupKey, keys.backupKey);
-  addRetired(files, folder.retired ?? []);
+
+  const keyFile = identity === undefined ? undefined : readFileSync(path.resolve(ws.ports.cwd, identity), 'utf8');
+  const bundle = bundleOf(ws, { ...backup, folder }, { backupKey: keyFile ?? keys?.backupKey, sshKey: keys?.sshKey });
+  createFolder(ws, name, bundle);
   // A dry run has a temporary project, and leaves no record in the user's own folders either.
   const isTemporary = ws.choice.home !== undefined;
-  await newCluster(ws.home, name, ws.command, isTemporary ? { ...ws.ports, env: passphraseOf(ws) } : ws.ports, {
-    settle: () => writeCurrent(ws.home, { ...readCurrent(ws.home), cluster: name }),
-    sshKey: keys?.sshKey ? { privateKey: keys.sshKey.private, publicKey: keys.sshKey.public.trim() } : undefined,
-    known: {
-      machines: Object.fromEntries(machines.map((machine) => [machine.name, machine])),
-      hostKeys: folder.hostKeys,
-    },
-  });
+  if (!isTemporary) ws.consents.add([clusterClaim(name, clusterPublicKey(clusterFiles(ws.home, name)))]);
   await cacheFacts(ws.with({ cluster: name }), folder.facts ?? {});
   if (isTemporary) return;
   ignoreSecrets(ws, identity === undefined ? [] : [path.resolve(ws.ports.cwd, identity)]);
   const digest = caDigest(splitPem(folder.caCertificate)[0] ?? '');
   ws.tell('cluster_from_backup', `Recreated the folder of cluster ${name} from the backup (CA ${digest})`);
 }
-
-const passphraseOf = ({ ports }: Workspace) => ({ [CA_PASSPHRASE]: ports.env[CA_PASSPHRASE] });
 
 /** The CA and the SSH key come from the newest full backup, so that an older one does not bring back retired keys. */
 export async function recreateFolder(

@@ -1,4 +1,6 @@
 /** `belt backup restore` of a whole cluster, or only of its folder. */
+import { readFileSync } from 'node:fs';
+
 import { BeltError } from '../../../errors.ts';
 import type { BackupEntry } from '../../../planning/backups/specification.ts';
 import type { ServiceHealth } from '../../../planning/tasks/service-health.ts';
@@ -21,6 +23,8 @@ import { restoreCluster, withLostManagers } from './restore.ts';
 import { readRestoreInputs } from './restore-inputs.ts';
 import { resultOf } from './result.ts';
 import type { StateFile } from './source.ts';
+import { clusterFiles } from '../../../state/cluster.ts';
+import { noteUnrecorded } from '../../certs/unrecorded.ts';
 
 export interface RestoredCluster extends Pick<Findings, 'balancers' | 'controller'> {
   readonly backup: BackupDescription;
@@ -106,5 +110,13 @@ async function restoreFolder(ws: Workspace, chosen: ChosenBackup | OpenBackup, c
 /** `--folder-only`. */
 export async function restoreFolderFromBackup(ws: Workspace, choice: BackupChoice): Promise<string> {
   const found = await findBackup(ws, { ...choice, purpose: 'open' });
-  return restoreFolder(ws, found.format === 'backup' ? found : await requireState(ws, found, choice), choice);
+  const name = await restoreFolder(
+    ws,
+    found.format === 'backup' ? found : await requireState(ws, found, choice),
+    choice,
+  );
+
+  const files = clusterFiles(ws.home, name);
+  if (ws.choice.dryRun !== true) noteUnrecorded(files, [readFileSync(files.operatorCertificate, 'utf8')]);
+  return name;
 }

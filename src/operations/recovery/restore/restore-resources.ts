@@ -17,10 +17,10 @@ export function kindsToRestore(setup: ClusterSetup): (KindRestore & { readonly n
   return KINDS.flatMap(({ name, restore }) => (restore?.isRequired(setup) ? { name, ...restore } : []));
 }
 
-async function kindCredentials(inputs: RestoreInputs): Promise<RestoredCredentials> {
+async function kindCredentials(ws: Workspace, inputs: RestoreInputs): Promise<RestoredCredentials> {
   const all: RestoredCredentials[] = [];
   for (const { credentials } of kindsToRestore(inputs.setup))
-    if (credentials !== undefined) all.push(await credentials(savedClusterOf(inputs)));
+    if (credentials !== undefined) all.push(await credentials(ws, savedClusterOf(inputs)));
   return { secrets: all.flatMap(({ secrets }) => secrets), labels: all.flatMap(({ labels }) => labels) };
 }
 
@@ -28,11 +28,11 @@ async function kindCredentials(inputs: RestoreInputs): Promise<RestoredCredentia
 export async function restoredCredentials(ws: Workspace, inputs: RestoreInputs): Promise<string[]> {
   const { controller } = inputs.setup;
   const own = controller === null ? [] : await controllerCredentials(ws, controller);
-  return [...new Set([...own, ...(await kindCredentials(inputs)).labels])];
+  return [...new Set([...own, ...(await kindCredentials(ws, inputs)).labels])];
 }
 
 /** Returns the managers that run the controller. */
 export async function startController(ws: Workspace, inputs: RestoreInputs): Promise<readonly string[]> {
   const { controller } = inputs.setup;
-  return controller === null ? [] : restoreController(ws, controller, (await kindCredentials(inputs)).secrets);
+  return controller === null ? [] : restoreController(ws, controller, (await kindCredentials(ws, inputs)).secrets);
 }

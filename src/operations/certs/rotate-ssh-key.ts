@@ -2,14 +2,13 @@
  * Replaces the cluster's SSH key. `ssh_key` always works on every machine: the next key waits in `ssh_key.new` until
  * each machine has accepted a login with it, and the previous key is removed over a login with the new one.
  */
-import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 
 import { asRoot } from '../../bootstrap/login.ts';
 import { within } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { clusterClaim } from '../../config/consent.ts';
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
-import { replaceFileSync } from '../../files/atomic-file.ts';
 import { renderShell } from '../../files/template.ts';
 import { compressNames } from '../../range/compress.ts';
 import { generateSshKeyPair } from '../../ssh/key-pair.ts';
@@ -25,6 +24,10 @@ import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { updateController } from '../controller/install-controller.ts';
+import type { KeyChanges } from '../../workspace/key-store-port.ts';
+import { writeKeys } from '../../workspace/write-keys.ts';
+import { noteRetiredKeys } from '../../workspace/current-keys.ts';
+import { confirmFacts } from '../../workspace/facts/confirm.ts';
 
 const CONCURRENCY = 50;
 const TIMEOUT_MS = { connect: 10_000, machine: 90_000 } as const;
@@ -41,9 +44,16 @@ const keyFiles = (files: ClusterFiles, suffix: 'new' | 'old' | 'retired'): Clust
 });
 
 /** The private key comes last, so a pair is complete if that file exists. */
-function copyPair(from: ClusterFiles, to: ClusterFiles): void {
-  for (const file of ['sshPublicKey', 'sshKey'] as const) replaceFileSync(to[file], readFileSync(from[file], 'utf8'));
-}
+const copyOf = (from: ClusterFiles, to: ClusterFiles): KeyChanges => ({
+  [to.sshPublicKey]: readFileSync(from.sshPublicKey, 'utf8'),
+  [to.sshKey]: readFileSync(from.sshKey, 'utf8'),
+});
+
+const moveOf = (from: ClusterFiles, to: ClusterFiles): KeyChanges => ({
+  ...copyOf(from, to),
+  [from.sshKey]: null,
+  [from.sshPublicKey]: null,
+});
 
 /** Throws `refused` while the previous key is still in use, and `partly` afterwards. A rerun continues. */
 export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
@@ -55,10 +65,9 @@ export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
     await propose(ws, stepOn('update', machines, 'add a new SSH key, test it, and remove the previous one'));
     if (!existsSync(old.sshKey)) {
       await authorizeNext(ws, files, next);
-      copyPair(files, old);
+      await writeKeys(ws, copyOf(files, old));
     }
-    if (existsSync(next.sshKey)) copyPair(next, files);
-    for (const file of [next.sshKey, next.sshPublicKey]) rmSync(file, { force: true });
+    if (existsSync(next.sshKey)) await writeKeys(ws, moveOf(next, files));
     ws.consents.add([clusterClaim(ws.clusterName, clusterPublicKey(files))]);
     if (ws.cluster().state.hasController === true) await updateController(ws);
 
@@ -66,6 +75,12 @@ export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
     const others = isFormed
       ? (await withSwarm(ws, ws.cluster(), (swarm) => authorizedKeysRecord.value(swarm))).keys
       : [];
+    // Other folders must not give these keys to new machines, even if one machine keeps this command from finishing.
+    noteRetiredKeys(
+      ws,
+      [blobOf(old), ...others].filter((key) => key !== blobOf(files)),
+    );
+    await confirmFacts(ws);
     await removePrevious(ws, files, old, others);
     if (isFormed)
       await withSwarm(ws, ws.cluster(), async (swarm) => {
@@ -74,7 +89,7 @@ export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
       });
 
     // Listed hosts that are not in use, and disk snapshots, accept only this key.
-    for (const file of ['sshKey', 'sshPublicKey'] as const) renameSync(old[file], retired[file]);
+    await writeKeys(ws, moveOf(old, retired));
     return { publicKey: clusterPublicKey(files), machines };
   });
 }
@@ -82,8 +97,7 @@ export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
 async function authorizeNext(ws: Workspace, current: ClusterFiles, next: ClusterFiles): Promise<void> {
   if (!existsSync(next.sshKey)) {
     const { privateKey, publicKey } = generateSshKeyPair(`belt-${ws.clusterName}`);
-    replaceFileSync(next.sshPublicKey, `${publicKey}\n`);
-    replaceFileSync(next.sshKey, privateKey);
+    await writeKeys(ws, { [next.sshPublicKey]: `${publicKey}\n`, [next.sshKey]: privateKey });
   }
   const logins = [loginWith(ws, current), loginWith(ws, next)];
   const failure = await onMachines(ws, 'Adding the new key', async (machine) => {

@@ -1,0 +1,47 @@
+/**
+ * A destination's folder has one key, because its passwords and signatures are derived from that. After a change of the
+ * key, new backups go to `DESTINATION/key-ID`. `backup.key` keeps the earlier keys, which open the earlier folders.
+ */
+import { gather } from '../../concurrency/fan-out.ts';
+import { isBeltError } from '../../errors.ts';
+import { isNotFound } from '../../files/file-store.ts';
+import { REQUEST_CONCURRENCY } from '../../swarm/backups/catalog.ts';
+import { keyIdOf, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { identitiesFor } from './backup-files.ts';
+import { type DestinationChoice, type OpenDestination, openDestination } from './destination.ts';
+
+const baseOf = (to: string): string => to.replace(/\/key-[0-9a-f]{16}$/, '');
+
+export const keyLocation = (to: string, keys: WriterKeys): string => `${baseOf(to)}/key-${keyIdOf(keys)}`;
+
+/** Another location in the same store, without new questions about its endpoint or credentials. */
+export const beside = ({ access }: OpenDestination, location: string, identity?: string): DestinationChoice => ({
+  ...access,
+  location,
+  identity,
+});
+
+/** The folders of this destination that the key file opens, newest key first. They include `opened`. */
+export async function foldersOfKeys(
+  ws: WorkspaceView,
+  opened: OpenDestination,
+  { identity, location }: DestinationChoice,
+): Promise<OpenDestination[]> {
+  const { keys } = identitiesFor(ws, identity);
+  if (keys.length === 1 || /\/cluster-[0-9a-f]{32}\/?$/.test(location ?? '')) return [opened];
+
+  const own = await gather(keys, 1, async (key) => [keyLocation(opened.to, await writerKeysOf(key))]);
+  const open = async (to: string): Promise<OpenDestination[]> => {
+    if (to === opened.to) return [opened];
+    try {
+      return [await openDestination(ws, beside(opened, to, identity))];
+    } catch (error) {
+      if (isNotFound(error) || isBeltError(error, 'config')) return [];
+      throw error;
+    }
+  };
+
+  const found = await gather([...own, baseOf(opened.to)], REQUEST_CONCURRENCY, open);
+  return found.includes(opened) ? found : [...found, opened];
+}

@@ -1,0 +1,36 @@
+/** `store.json`: the store whose cache a folder is, and the revision that the folder has. */
+import { existsSync, readFileSync } from 'node:fs';
+import * as v from 'valibot';
+
+import { BeltError, cmd } from '../errors.ts';
+import { replaceFileSync } from '../files/atomic-file.ts';
+import { refuseNewerJson } from '../files/format-version.ts';
+import { STORE_HEADER } from '../schemas/key-store.ts';
+import type { ClusterFiles } from './cluster.ts';
+
+const StoreFile = v.object({
+  version: v.literal(1),
+  /** An `s3://` URL or an absolute path. */
+  to: v.string(),
+  ...STORE_HEADER,
+  /** The digests of the folder's content when it last agreed with the store. */
+  synced: v.object({ keys: v.string(), location: v.string(), managers: v.string() }),
+});
+export type StoreFile = v.InferOutput<typeof StoreFile>;
+
+/** Null for a folder without a store. Throws `state_damaged` and `state_newer`. */
+export function readStoreFile({ storeCache: file }: ClusterFiles): StoreFile | null {
+  if (!existsSync(file)) return null;
+
+  const text = readFileSync(file, 'utf8');
+  refuseNewerJson(text, 1, file);
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), StoreFile), text);
+  if (parsed.success) return parsed.output;
+  throw new BeltError('state_damaged', `${file} is corrupt`, {
+    hint: { commands: [cmd`rm ${file}`], text: 'The next command reads the store again.' },
+  });
+}
+
+export function writeStoreFile({ storeCache: file }: ClusterFiles, content: Omit<StoreFile, 'version'>): void {
+  replaceFileSync(file, `${JSON.stringify(v.parse(StoreFile, { ...content, version: 1 }))}\n`);
+}

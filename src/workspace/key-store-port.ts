@@ -1,0 +1,26 @@
+/** What lower layers require of a cluster's store. `operations/run/with-kinds.ts` supplies it. */
+import type { ConfigFile } from '../config/config-file.ts';
+
+/** The new content of each key file, by its path. Null removes the file. */
+export type KeyChanges = Readonly<Record<string, string | null>>;
+
+/** A cluster file, and the directory that its paths are relative to. */
+export interface FileInFolder {
+  readonly file: ConfigFile;
+  readonly folder: string;
+}
+
+/** The parameters are the two types of workspace.ts, which imports this file. */
+export interface KeyStore<Workspace, WorkspaceView> {
+  /** Fills or updates the cluster's folder from the store that the file names, or else from the folder's own. */
+  open(ws: Workspace, declared: FileInFolder | null): Promise<void>;
+  /** Throws unless the store has accepted the changes. */
+  saveKeys(ws: WorkspaceView, changes: KeyChanges): Promise<void>;
+  /** Uploads the managers, the generation and the revocations if they have changed. Returns why that failed. */
+  uploadLocation(ws: WorkspaceView): Promise<unknown>;
+  /** Marks the cluster as removed. */
+  closeStore(ws: WorkspaceView): Promise<void>;
+}
+
+/** A cheap test, so that a cluster without a store loads none of this. */
+export const mayNameStore = ({ content }: ConfigFile): boolean => /\bstore['"]?\s*:/.test(content);
