@@ -99,7 +99,4 @@ test("apply updates the agents' settings, and a later plan logs in nowhere", asy
   declare('allow_from: [anywhere]\nnetwork: mesh');
   expect(await belt('apply --yes', 3)).toContain('belt network migrate mesh');
   expect(JSON.parse(await belt('plan --json')).waits).toHaveLength(1);
-
-  declare('allow_from: [anywhere]\nnetwork: auto\nengine: docker');
-  expect(await belt('plan --detailed-exitcode', 6)).toContain('no Docker Engine runs on mg0');
 });

@@ -19,7 +19,8 @@ export class HandMadeSwarm {
 
   async createHosts() {
     const { provider, user, names } = this;
-    await provider.belt(`cluster new --driver docker ${provider.cluster}`);
+    // The hosts stand for servers that belt has never touched.
+    await provider.belt(`cluster new --driver docker --define install_at_boot=false ${provider.cluster}`);
     await provider.belt(`create --image debian-13-docker 1gb ${names.join(' ')}`);
     for (const { name, publicIpv4, privateIpv4 } of JSON.parse((await provider.tried('ls --json')).stdout))
       this.addresses[name] = publicIpv4 ?? privateIpv4;

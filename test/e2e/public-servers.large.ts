@@ -165,6 +165,7 @@ withSite('one server grows:', ['a', 'b'], (site, user) => {
     site.declare(['a']);
     await user.belt('apply --yes');
     await site.startService('a');
+    await site.expectPublished('a');
     const hosts = ['a', 'b'].map((name) => ({ name, address: site.addresses[name] }));
     await user.belt(`cluster update 'generic.hosts=${JSON.stringify(hosts)}'`);
     await user.shell(
