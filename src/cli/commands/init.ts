@@ -5,6 +5,7 @@ import { writeClusterFile } from '../../operations/cluster-file/write-cluster-fi
 import { defineCommand } from '../command.ts';
 import { flag, text } from '../options.ts';
 import { describeImport } from '../views/imported-hosts.ts';
+import { keepHeapSmall } from '../../workspace/small-heap.ts';
 
 export const command = defineCommand({
   positionals: { name: 'optional' },
@@ -27,6 +28,8 @@ export const command = defineCommand({
     'belt init --from-cluster',
   ],
   async run(ctx, args) {
+    // An inventory of 10,000 hosts leaves large syntax trees behind.
+    if (args.inventory !== undefined) keepHeapSmall();
     const { file, content, imported } = await writeClusterFile(ctx, args, ctx.ui.prompt);
     ctx.ui.report({ file, content, imported }, (ui) => {
       if (imported !== undefined) for (const line of describeImport(imported)) ui.line(line);
