@@ -178,6 +178,8 @@ export const SAMPLES = {
 
   // The docker driver has no firewall. settings-in-effect.integration.test.ts covers the clouds.
   'firewall rules': {
+    // Only existing servers have rules that stay. public-servers.large.ts covers those.
+    detached: '',
     works: async (cluster) =>
       expect((await cluster.read('plan')).resources.filter(({ kind }) => kind === 'firewall')).toEqual([]),
   },
