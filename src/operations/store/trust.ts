@@ -30,7 +30,7 @@ async function listByName(base: Workspace, { file }: DeclaredStore): Promise<Mac
   const listed = await gather(await ws.drivers(clouds), ASKED_MAX, (driver) =>
     driver.list({ cluster: ws.clusterName, clusterId: null }, ws.signal),
   );
-  return listed.filter(({ status }) => status === 'active');
+  return listed.filter(({ status }) => status !== 'off');
 }
 
 /** Whether one of the roots has signed the certificate of the machine's agent. Null if the agent does not answer. */
