@@ -17,7 +17,7 @@ import { type BundleMetadata, bundledComponents, notices, sbom } from '../src/fi
 import { bundlePage } from '../src/operations/dashboard/http/page.ts';
 import { buildVersion, bundleWithNotices } from '../src/swarm-agent/bundle.ts';
 import { buildTypes } from './build-types.ts';
-import { buildCommandLine } from './command-line.ts';
+import { buildProgram, COMMAND_LINE, LIBRARY } from './command-line.ts';
 import { manPage } from './reference.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -201,6 +201,30 @@ const inner: BuildOptions = {
   plugins: [plainWidth, sshWhenUsed, packagesApart, ec2SdkApart, builtinsWhenUsed, plainLetters],
 };
 
+/** Turns each function that the library exports into one that loads its module when it is called. All are async. */
+const functionsWhenCalled: Plugin = {
+  name: 'functions-when-called',
+  setup: (builder) =>
+    builder.onLoad({ filter: /\/src\/library\.ts$/ }, async ({ path: file }) => {
+      const lazy = (_line: string, names: string, from: string): string =>
+        (names.match(/\w+/g) ?? [])
+          .map((name) => `export const ${name} = async (...args) => (await import('${from}')).${name}(...args);`)
+          .join('');
+      const text = await readFile(file, 'utf8');
+      return { contents: text.replace(/^export \{([^}]+)\} from '(\.\/library\/[^']+)';$/gm, lazy), loader: 'ts' };
+    }),
+};
+
+async function buildLibrary(): ReturnType<typeof buildProgram> {
+  const plugins = [functionsWhenCalled, ...(inner.plugins ?? [])];
+  const result = await buildProgram(LIBRARY, at('dist/lib'), { ...own, ...inner, plugins });
+
+  const main = Object.values(result.metafile?.outputs ?? {}).find((one) => one.entryPoint === LIBRARY.entryPoint);
+  const exported = `export const { ${main?.exports.join(', ')} } = library;`;
+  await writeFile(at('dist/lib/library.js'), `import library from './${LIBRARY.first}';\n${exported}\n`);
+  return result;
+}
+
 // esbuild and tsc are Go programs, which spend much of a short run collecting garbage.
 process.env['GOGC'] ??= '300';
 await rm(at('dist'), { recursive: true, force: true });
@@ -225,11 +249,12 @@ const results = await Promise.all([
     sourcemap: false,
     plugins: [builtinsWhenUsed],
   }),
-  buildCommandLine(at('dist/lib'), { ...own, ...inner }),
+  buildProgram(COMMAND_LINE, at('dist/lib'), { ...own, ...inner }),
+  ...(elsewhere === undefined ? [buildLibrary()] : []),
   build({
     ...own,
     ...inner,
-    entryPoints: { host: 'drivers/local/host.ts', ...(elsewhere === undefined ? { library: 'src/library.ts' } : {}) },
+    entryPoints: { host: 'drivers/local/host.ts' },
     outdir: at('dist/lib'),
   }),
   build({
@@ -269,7 +294,6 @@ await writeFile(
   `${JSON.stringify(sbom('swarmbelt', buildVersion(), components), null, 2)}\n`,
 );
 await chmod(at('dist/belt.cjs'), 0o755);
-await writeFile(at('dist/lib/library.js'), "export * from './library.cjs';\n");
 await types;
 await writeFile(at('dist/belt-agent.mjs'), agent.program);
 // A package that root installs is read by every user.

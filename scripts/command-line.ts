@@ -1,8 +1,8 @@
 /**
- * Builds the published CLI. esbuild splits the code into chunks at dynamic imports. This script wraps the chunks as
+ * Builds the published CLI and library. esbuild splits the code into chunks at dynamic imports. This script wraps the chunks as
  * functions in two files, because startup time grows with the files opened and bytes read. `dist/lib/belt.cjs` has the
  * chunks for frequent commands, and `dist/lib/rest.cjs` has the others. Its first line is an index, by which a command
- * compiles only the chunks that it uses.
+ * compiles only the chunks that it uses. The library has two such files of its own.
  */
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -15,6 +15,29 @@ const FREQUENT_ENTRY_POINTS = [
   /^src\/(cli\/args\/parse|config\/(settings|variables)|workspace\/(consent|driver-options))\.ts$/,
   /^drivers\/(local\/driver|[a-z0-9]+\/options)\.ts$/,
 ];
+
+export interface Program {
+  readonly entryPoint: string;
+  /** The names of its two files. */
+  readonly first: string;
+  readonly rest: string;
+  /** The entry points whose chunks go into the first file. */
+  readonly frequent: readonly RegExp[];
+}
+
+export const COMMAND_LINE: Program = {
+  entryPoint: 'src/cli/main.ts',
+  first: 'belt.cjs',
+  rest: 'rest.cjs',
+  frequent: FREQUENT_ENTRY_POINTS,
+};
+
+export const LIBRARY: Program = {
+  entryPoint: 'src/library.ts',
+  first: 'library.cjs',
+  rest: 'library-rest.cjs',
+  frequent: [/^src\/library\.ts$/],
+};
 
 /**
  * One shared version of the CommonJS helpers that esbuild adds to each chunk. A chunk's exports are used directly, and
@@ -37,10 +60,10 @@ const HELPER =
  * The chunk loader. It evaluates each chunk on first use. The second file is read whole, so that an upgrade cannot
  * change it under a running command. Source maps only apply to a file that Node.js has loaded itself.
  */
-const LOAD = `const made={};let parts,rest;
+const loaderFor = (rest: string): string => `const made={};let parts,rest;
 const openRest=()=>{if(process.sourceMapsEnabled){
-const all=require('./rest.cjs')(__export,__toESM,__toCommonJS);return(id)=>all[id]}
-const filename=__dirname+'/rest.cjs',bytes=require('node:fs').readFileSync(filename),start=bytes.indexOf(10)+1;
+const all=require('./${rest}')(__export,__toESM,__toCommonJS);return(id)=>all[id]}
+const filename=__dirname+'/${rest}',bytes=require('node:fs').readFileSync(filename),start=bytes.indexOf(10)+1;
 const index=JSON.parse(bytes.toString('utf8',2,start)),{compileFunction}=require('node:vm');
 const names=['module','exports','require','__beltUrl','__export','__toESM','__toCommonJS','__filename','__dirname'];
 return(id)=>{if(!index[id])return;const[at,length,lineOffset]=index[id];
@@ -53,7 +76,8 @@ if(!run)return require(id);
 const part=made[id]={exports:{}};run(part,part.exports,load,__beltUrl);return part.exports};`;
 
 /** Writes both files to `folder`, each with its source map, and returns esbuild's metafile. */
-export async function buildCommandLine(
+export async function buildProgram(
+  { entryPoint: main, first, rest, frequent }: Program,
   folder: string,
   options: BuildOptions,
 ): Promise<{ metafile: Metafile | undefined }> {
@@ -65,7 +89,7 @@ export async function buildCommandLine(
     metafile: true,
     write: false,
     sourcemap: 'inline',
-    entryPoints: { main: 'src/cli/main.ts' },
+    entryPoints: { main },
     outdir: folder,
     outExtension: {},
   });
@@ -77,8 +101,7 @@ export async function buildCommandLine(
     for (const { path: file, kind } of outputs.get(name)?.imports ?? [])
       if (kind === 'import-statement' && outputs.has(path.basename(file))) visit(path.basename(file));
   };
-  for (const [name, { entryPoint = '' }] of outputs)
-    if (FREQUENT_ENTRY_POINTS.some((one) => one.test(entryPoint))) visit(name);
+  for (const [name, { entryPoint = '' }] of outputs) if (frequent.some((one) => one.test(entryPoint))) visit(name);
 
   const chunks = await Promise.all(
     outputFiles.map(async ({ path: file, text }) => {
@@ -132,13 +155,13 @@ export async function buildCommandLine(
     await writeFile(path.join(folder, `${name}.map`), JSON.stringify({ version: 3, sources: [], sections }));
   };
   const url = `const __beltUrl=require('node:url').pathToFileURL(__filename).href;`;
-  await write('belt.cjs', true, `'use strict';${url}${HELPERS}${LOAD}parts={`, "};load('./main.js');");
-  // The outer function needs parentheses too. Otherwise every run compiles all chunks again, despite the cache.
   await write(
-    'rest.cjs',
-    false,
-    "'use strict';module.exports=(function(__export,__toESM,__toCommonJS){return{",
-    '}});',
+    first,
+    true,
+    `'use strict';${url}${HELPERS}${loaderFor(rest)}parts={`,
+    "};module.exports=load('./main.js');",
   );
+  // The outer function needs parentheses too. Otherwise every run compiles all chunks again, despite the cache.
+  await write(rest, false, "'use strict';module.exports=(function(__export,__toESM,__toCommonJS){return{", '}});');
   return { metafile };
 }

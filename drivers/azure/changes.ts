@@ -9,6 +9,7 @@ import { type AzureApi, CONCURRENCY } from './api.ts';
 import { type InstanceState, operationError } from './instance-state.ts';
 import { placeOf } from './machine.ts';
 import { powerOf, sweepCluster } from './sweep.ts';
+import { locateIds } from './lookups.ts';
 
 const POLL_MS = 5_000;
 const SETTLE_MS = 900_000;
@@ -136,9 +137,10 @@ async function observe(
   const wanted = new Set(ids);
   const found = new Map<string, Observed & { readonly id: string }>();
   const outages: BeltError[] = [];
-  for (const group of new Set(ids.map((id) => placeOf(id).group))) {
+  for (const [group, members] of Map.groupBy(ids, (id) => placeOf(id).group)) {
     // The group's name holds the first half of the cluster's id, which is all that the sweep needs.
-    const sweep = await sweepCluster(api, { cluster: '', clusterId: group.replace(/^belt-/, '') }, signal, 'names');
+    const cluster = { cluster: '', clusterId: group.replace(/^belt-/, '') };
+    const sweep = await sweepCluster(api, cluster, signal, 'names', locateIds(api, members));
     const machines = sweep.machines.filter(({ name }) => wanted.has(`${group}/${name}`));
     const power = await powerOf(api, group, machines, signal);
     outages.push(...sweep.down.values(), ...power.down.values());

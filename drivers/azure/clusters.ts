@@ -2,21 +2,26 @@
 import type { VirtualMachine } from '@azure/arm-compute';
 import type { BeltError } from '../../src/errors.ts';
 import type { ClusterName, ClusterTag, Machine } from '../../src/machines/machine.ts';
-import { ListedInPart } from '../../src/provision/driver.ts';
+import { ListedInPart, type ListScope } from '../../src/provision/driver.ts';
 import type { AzureApi } from './api.ts';
 import { type Sweep, sweepCluster } from './sweep.ts';
+import { locateScope } from './lookups.ts';
+import { groupOf } from './network.ts';
 
 /** Lists the machines of the cluster, or of all clusters with a name. `machineOf` builds each from one listing. */
 export async function listClusterMachines(
   api: AzureApi,
   selector: ClusterTag | ClusterName,
+  scope: ListScope,
   signal: AbortSignal,
   machineOf: (cluster: ClusterTag, vm: VirtualMachine, name: string, sweep: Sweep) => Machine,
 ): Promise<Machine[]> {
   const found: Machine[] = [];
   const down = new Map<string, BeltError>();
   for (const cluster of await clustersOf(api, selector, signal)) {
-    const sweep = await sweepCluster(api, cluster, signal);
+    const only = await locateScope(api, groupOf(cluster.clusterId), scope, signal);
+    // A search for successors only requires their tags.
+    const sweep = await sweepCluster(api, cluster, signal, scope.successors ? 'names' : 'all', only);
     for (const vm of sweep.machines) {
       const vmName = vm.name as string;
       found.push(machineOf(cluster, vm, sweep.names.get(vmName) ?? vmName, sweep));

@@ -12,6 +12,7 @@ import {
   type Created,
   type CreateOrder,
   type Driver,
+  type ListScope,
   type PowerAction,
   type Problem,
   problemOf,
@@ -51,8 +52,11 @@ import { imageProblems, missingImageProblem, noSizesProblem, optionProblems } fr
 import { requireWrite } from './permissions.ts';
 import { regionalTypes } from '../../src/provision/regional-types.ts';
 import { nothingOrdered } from '../../src/provision/nothing-ordered.ts';
+import { isFew } from '../../src/provision/few-machines.ts';
+import type { Located } from './lists.ts';
+import { areSetsNamed, locateIds } from './lookups.ts';
 
-/** Names written before the next look: what Azure takes in a minute. */
+/** How many members that are still starting get their names before the next poll: what Azure takes in a minute. */
 const NAMES_A_ROUND = 500;
 const POLL_MS = 5_000;
 /** A machine is given this long to be made, and any change of state. */
@@ -128,7 +132,7 @@ class AzureDriver implements Driver {
     const order = { ...asked, image: await usableImage(api, asked.image, signal).catch(nothingOrdered) };
     const sets = await this.#setsOf(api, order, signal).catch(nothingOrdered);
     const promised = new Set(sets.flatMap((set) => namesOf(set)));
-    const there = await sweepCluster(api, order, signal, 'names').catch(nothingOrdered);
+    const there = await sweepCluster(api, order, signal, 'names', locateOrder(api, order)).catch(nothingOrdered);
     for (const region of regions) if (there.down.has(region)) nothingOrdered(there.down.get(region));
     const known = namesMadeBy(order.id, there);
     let before = { known, promised };
@@ -233,7 +237,7 @@ class AzureDriver implements Driver {
     let lastMs = this.#pace.now();
     let answeredMs = lastMs;
     for (let poll = 0; waiting.size > 0; poll += 1) {
-      const sweep = await sweepCluster(api, order, signal, 'names');
+      const sweep = await sweepCluster(api, order, signal, 'names', locateOrder(api, order));
       const outage = outageOf(order, waiting, sweep);
       if (outage === undefined) answeredMs = this.#pace.now();
       else if (this.#pace.now() - answeredMs > OUTAGE_MS) throw outage;
@@ -250,8 +254,10 @@ class AzureDriver implements Driver {
       };
       const [unnamed, isSettled] = [new Set(sweep.untagged), new Set(settled)];
       for (const vm of settled) if (!unnamed.has(vm)) yield await settle(vm);
-      // Each counts as soon as it has its name; and names for thousands take minutes, in which others come up.
-      for await (const vm of nameMembers(api, order.clusterId, sweep, signal, NAMES_A_ROUND))
+      // A machine counts once it has its name. All that are up get theirs now, because each poll lists the whole group.
+      const starting = sweep.untagged.filter((vm) => !isSettled.has(vm));
+      const members = [...settled.filter((vm) => unnamed.has(vm)), ...starting.slice(0, NAMES_A_ROUND)];
+      for await (const vm of nameMembers(api, order.clusterId, sweep, signal, members))
         if (isSettled.has(vm)) yield await settle(vm);
       if (waiting.size === 0) return;
       yield* givenUp(await this.#setsOf(api, order, signal), order.type, sweep, waiting);
@@ -261,7 +267,7 @@ class AzureDriver implements Driver {
         for (const name of waiting) yield { failed: name, error: tooLate(name) };
         return;
       }
-      if (sweep.untagged.length <= NAMES_A_ROUND)
+      if (starting.length <= NAMES_A_ROUND)
         await this.#pace.sleep(pollDelayMs(poll, sweep.machines.length, POLL_MS), signal);
     }
   }
@@ -271,8 +277,8 @@ class AzureDriver implements Driver {
     return sets.filter((set) => set.tags?.['belt.order'] === order.id);
   }
 
-  async list(wanted: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
-    return listClusterMachines((await this.#api()).look(), wanted, signal, (cluster, vm, name, sweep) =>
+  async list(wanted: ClusterTag | ClusterName, signal: AbortSignal, scope: ListScope = {}): Promise<Machine[]> {
+    return listClusterMachines((await this.#api()).look(), wanted, scope, signal, (cluster, vm, name, sweep) =>
       this.#machine(cluster, vm, name, sweep),
     );
   }
@@ -307,6 +313,11 @@ class AzureDriver implements Driver {
     const outcomes = new Map<string, Outcome>();
     for (const [group, members] of Map.groupBy(ids, (id) => placeOf(id).group)) {
       const clusterId = group.replace(/^belt-/, '');
+      if (await canRemoveAlone(api, members, clusterId, signal)) {
+        for (const one of await removeMachines(api, members, this.#pace, signal)) outcomes.set(one.name, one);
+        continue;
+      }
+
       const sweep = await sweepBefore(api, members, clusterId, this.#pace, signal);
       const there = new Set(sweep.machines.map((vm) => `${groupOf(clusterId)}/${vm.name}`));
       // An ID does not name its region, so any missing machine may be in one that is down.
@@ -336,6 +347,29 @@ class AzureDriver implements Driver {
       sweep,
     );
   }
+}
+
+/** Whether these are a few machines of many, whose removal changes neither the group nor the name of another machine. */
+async function canRemoveAlone(
+  api: AzureApi,
+  ids: readonly string[],
+  clusterId: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const only = locateIds(api, ids);
+  if (only === undefined) return false;
+
+  const sweep = await sweepCluster(api, { cluster: '', clusterId }, signal, 'names', only);
+  if (sweep.isShared || sweep.untagged.length > 0) return false;
+  return areSetsNamed(api, groupOf(clusterId), sweep.machines, signal);
+}
+
+/** The machines to read for an order of a few that uses no scale set. Undefined if the group must be listed. */
+function locateOrder(api: AzureApi, order: CreateOrder): Located[] | undefined {
+  const { scale_set_from: setFrom, recordedMachines } = api.watch.options;
+  const { length } = order.machines;
+  if (order.resumed === true || length >= setFrom || !isFew(length, recordedMachines?.().length ?? 0)) return undefined;
+  return order.machines.map(({ name, region }) => ({ name: uniqueName(order, name), region }));
 }
 
 /** A lost machine has the same name tag as its replacement. */

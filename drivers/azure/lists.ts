@@ -12,6 +12,7 @@ import { allowManyListeners } from '../../src/concurrency/shared-signal.ts';
 import { isBeltError } from '../../src/errors.ts';
 import { failureMatters, listRegions, REMEMBER_MS } from '../../src/provision/outages.ts';
 import { type AzureApi, CONCURRENCY, type Lane, type PagedList } from './api.ts';
+import { isFew } from '../../src/provision/few-machines.ts';
 
 /** How long a page may take before the regions are asked too, ms. */
 const STALL_MS = 2_000;
@@ -104,6 +105,9 @@ export interface GroupList<T, K> {
   readonly wanted?: readonly Located[] | undefined;
 }
 
+const areFew = (api: AzureApi, { length }: readonly Located[]): boolean =>
+  isFew(length, api.watch.options.recordedMachines?.().length ?? 0);
+
 /** The resources of a group, and the regions that did not answer. Throws if the group does not exist. */
 export function listInGroup<T, K>(
   api: AzureApi,
@@ -111,6 +115,7 @@ export function listInGroup<T, K>(
   kind: GroupList<T, K>,
   signal: AbortSignal,
 ): Promise<Answers<K>> {
+  if (kind.wanted !== undefined && areFew(api, kind.wanted)) return readEach(api, kind, kind.wanted, signal);
   return listEitherWay(
     api,
     {
@@ -130,7 +135,7 @@ export function listInSubscription<T, K>(
   kind: GroupList<T, K> & { readonly wanted: readonly Located[] },
   signal: AbortSignal,
 ): Promise<Answers<K>> {
-  if (api.regions.some((region) => api.outages.of(region) !== undefined))
+  if (areFew(api, kind.wanted) || api.regions.some((region) => api.outages.of(region) !== undefined))
     return readEach(api, kind, kind.wanted, signal);
   return listEitherWay(
     api,
@@ -143,15 +148,24 @@ export function listInSubscription<T, K>(
   );
 }
 
-/** The machines of a group. Each region lists its own, so this does not depend on the index being current. */
+/** The machines of a group, or `only` some. Each region lists its own, so this does not depend on the index. */
 export function listMachines<K>(
   api: AzureApi,
   group: string,
   keep: (vm: VirtualMachine) => K,
   signal: AbortSignal,
+  only?: readonly Located[],
 ): Promise<Answers<K>> {
   const { virtualMachines } = api.compute;
-  const kind = { lane: 'listVm', list: (request: Request) => virtualMachines.list(group, request), keep } as const;
+  const kind: GroupList<VirtualMachine, K> = {
+    type: MACHINES,
+    lane: 'listVm',
+    list: (request) => virtualMachines.list(group, request),
+    read: (name, request) => virtualMachines.get(group, name, request),
+    keep,
+  };
+  if (only !== undefined) return readEach(api, kind, only, signal);
+
   const keepOwn = (vm: VirtualMachine): K[] =>
     vm.id?.toLowerCase().includes(`/resourcegroups/${group}/`) ? [keep(vm)] : [];
 
@@ -162,7 +176,6 @@ export function listMachines<K>(
       once
         .all('listVm', () => virtualMachines.listByLocation(region, { abortSignal }), abortSignal, keepOwn)
         .catch((error: unknown) => (isForbidden(error) ? null : Promise.reject(error)));
-    const read = (name: string, request: Request): Promise<VirtualMachine> => virtualMachines.get(group, name, request);
 
     return listRegions(api.watch.options, regions, async (region) => {
       const listed = await api.lookIn(region, listIn(region), limit);
@@ -170,7 +183,7 @@ export function listMachines<K>(
 
       // A role that may read the group's machines can still lack the right to the region's list.
       const own = indexed.filter((one) => one.region === region);
-      return [...requireAll(await readEach(api, { ...kind, type: MACHINES, read }, own, limit))];
+      return [...requireAll(await readEach(api, kind, own, limit))];
     });
   };
   return listEitherWay(
@@ -210,6 +223,22 @@ async function indexOf(api: AzureApi, group: string, type: string, abortSignal: 
   const request = { filter: `resourceType eq '${type}'`, abortSignal };
   const list = () => api.resources.resources.listByResourceGroup(group, request);
   return api.all('groupRead', list, abortSignal, ({ name = '', location = '' }) => ({ name, region: location }));
+}
+
+/** The machines in the index that have a tag, by default with any value. A filter cannot also select the type. */
+export async function machinesTagged(
+  api: AzureApi,
+  group: string,
+  tag: { readonly name: string; readonly value?: string },
+  abortSignal: AbortSignal,
+): Promise<Located[]> {
+  const value = tag.value === undefined ? '' : ` and tagValue eq '${tag.value.replaceAll("'", "''")}'`;
+  const request = { filter: `tagName eq '${tag.name}'${value}`, abortSignal };
+  const list = () => api.resources.resources.listByResourceGroup(group, request);
+  const found = await api.all('groupRead', list, abortSignal, ({ type = '', name = '', location = '' }) =>
+    type.toLowerCase() === MACHINES.toLowerCase() ? [{ name, region: location }] : [],
+  );
+  return found.flat();
 }
 
 function readEach<T, K>(

@@ -17,6 +17,7 @@ import { groupOf } from './network.ts';
 import { isOwn } from './ownership.ts';
 import { readsEverything } from './permissions.ts';
 import { disksIn, NOTHING, resourcesIn, unlessNoGroup } from './sweep.ts';
+import { locateIds } from './lookups.ts';
 
 const POLL_MS = 5_000;
 const DELETE_TIMEOUT_MS = 900_000;
@@ -61,9 +62,12 @@ export async function removeMachines(
   const poll: CloudView<string>['fetch'] = async (pending) => {
     const found = new Map<string, string>();
     const down = new Map<string, BeltError>();
-    for (const group of new Set(pending.map((id) => placeOf(id).group))) {
+    for (const [group, members] of Map.groupBy(pending, (id) => placeOf(id).group)) {
       const keep = ({ name, location }: VirtualMachine) => [`${group}/${name}`, location] as const;
-      const listed = await unlessNoGroup(() => listMachines(api, group, keep, signal), NOTHING);
+      const listed = await unlessNoGroup(
+        () => listMachines(api, group, keep, signal, locateIds(api, members)),
+        NOTHING,
+      );
       for (const [id, region] of listed.found) found.set(id, region);
       for (const [region, error] of listed.down) down.set(region, error);
     }

@@ -10,7 +10,7 @@ import type { Pace } from '../../src/concurrency/clock.ts';
 import { type Addresses, addressesOf } from './addresses.ts';
 import { type AzureApi, CONCURRENCY } from './api.ts';
 import { type InstanceState, instanceStateOf } from './instance-state.ts';
-import { type GroupList, listInGroup, listInSubscription, listMachines, requireAll } from './lists.ts';
+import { type GroupList, type Located, listInGroup, listInSubscription, listMachines, requireAll } from './lists.ts';
 import { groupOf, isOwnGroup } from './network.ts';
 import { isOwn } from './ownership.ts';
 
@@ -116,19 +116,22 @@ function summaryOf(vm: VirtualMachine): VirtualMachine {
 
 /**
  * One sweep of the cluster's group: machines with their names, and with `all` their power and addresses, which cost
- * three more lists.
+ * three more lists. With `only`, it may lack the other machines.
  */
 export async function sweepCluster(
   api: AzureApi,
   cluster: ClusterTag,
   signal: AbortSignal,
   depth: 'names' | 'all' = 'all',
+  only?: readonly Located[],
 ): Promise<Sweep> {
   const group = groupOf(cluster.clusterId);
-  const listed = await unlessNoGroup(() => listMachines(api, group, summaryOf, signal), NOTHING);
+  const listed = await unlessNoGroup(() => listMachines(api, group, summaryOf, signal, only), NOTHING);
   const staying = listed.found.filter((vm) => vm.provisioningState !== 'Deleting');
   const machines = staying.filter(isOurs);
   const untagged = machines.filter((vm) => vm.tags?.['belt.name'] === undefined);
+  // The name of such a machine depends on the other members of its scale set.
+  if (only !== undefined && untagged.length > 0) return sweepCluster(api, cluster, signal, depth);
   const sets = untagged.length === 0 ? NOTHING : await listScaleSets(api, group, signal);
 
   const named: Sweep = {
@@ -263,13 +266,13 @@ export async function removeGroup(api: AzureApi, group: string, pace: Pace, sign
     });
 }
 
-/** Writes belt's name onto members of scale sets, `most` of them; gives each that has it. */
+/** Writes belt's name onto members of scale sets, and yields each that has it. */
 export async function* nameMembers(
   api: AzureApi,
   clusterId: string,
   sweep: Sweep,
   signal: AbortSignal,
-  most = Infinity,
+  members: readonly VirtualMachine[] = sweep.untagged,
 ): AsyncIterable<VirtualMachine> {
   const tag = async (vm: VirtualMachine): Promise<VirtualMachine[]> => {
     const tags = { ...vm.tags, 'belt.name': sweep.names.get(vm.name as string) as string };
@@ -284,7 +287,7 @@ export async function* nameMembers(
       throw error;
     }
   };
-  yield* fanOut(sweep.untagged.slice(0, most), CONCURRENCY, tag);
+  yield* fanOut(members, CONCURRENCY, tag);
 }
 
 /** The sweep, with machines that were made since: they run, and their addresses are asked for. */

@@ -4,6 +4,7 @@
  * helper all its modules share.
  */
 import * as v from 'valibot';
+import { gather } from '../../src/concurrency/fan-out.ts';
 import { BeltError, failureIn } from '../../src/errors.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { realPace, type Pace, untilAborted } from '../../src/concurrency/clock.ts';
@@ -183,20 +184,35 @@ export class DigitalOceanApi {
     return check(Total, await this.#safe('GET', 'droplets', { per_page: 1 }, undefined, signal), 'droplets').meta.total;
   }
   dropletsByTag(tag: string, signal: AbortSignal): Promise<Droplet[]> {
-    return this.droplets(signal, { tag_name: tag }, ({ tags }) => tags.includes(tag));
+    return this.droplets(signal, [{ tag_name: tag }], ({ tags }) => tags.includes(tag));
   }
-  dropletsByName(name: string, signal: AbortSignal): Promise<Droplet[]> {
-    return this.droplets(signal, { name }, (droplet) => droplet.name === name);
+  /** The API ignores the case of a name. */
+  dropletsByName(names: readonly string[], signal: AbortSignal): Promise<Droplet[]> {
+    const wanted = new Set(names.map((name) => name.toLowerCase()));
+    const queries = [...wanted].map((name) => ({ name }));
+    return this.droplets(signal, queries, ({ name }) => wanted.has(name.toLowerCase()));
   }
   /** Those with GPUs are on a list of their own, which takes no tag; who may not have it has none. */
-  async droplets(signal: AbortSignal, qs: object = {}, isWanted = (_one: Droplet) => true): Promise<Droplet[]> {
+  async droplets(
+    signal: AbortSignal,
+    queries: object[] = [{}],
+    isWanted = (_one: Droplet) => true,
+  ): Promise<Droplet[]> {
     const list = (its: object) => this.#all('droplets', 'droplets', Droplet, its, signal);
     const gpus = list({ type: 'gpus' }).catch((error: unknown) => {
       if (failureIn(error).retryable) throw error;
       return [];
     });
-    const [usual, others] = await Promise.all([list(qs), gpus]);
+    const [usual, others] = await Promise.all([gather(queries, 8, list), gpus]);
     return [...new Map([...usual, ...others.filter(isWanted)].map((one) => [one.id, one])).values()];
+  }
+  /** Null if the droplet does not exist. */
+  async droplet(id: string, signal: AbortSignal): Promise<Droplet | null> {
+    const answer = await this.find(`droplets/${encodeURIComponent(id)}`, signal);
+    return answer === null ? null : check(v.object({ droplet: Droplet }), answer, 'droplets').droplet;
+  }
+  async tagNames(signal: AbortSignal): Promise<string[]> {
+    return (await this.#all('tags', 'tags', v.object({ name: v.string() }), {}, signal)).map(({ name }) => name);
   }
   async act(id: string, type: string, more: object, signal: AbortSignal): Promise<Action[]> {
     return actionsIn(

@@ -17,6 +17,7 @@ import {
   type Created,
   type CreateOrder,
   type Driver,
+  type ListScope,
   type PowerAction,
   type Problem,
   problemOf,
@@ -42,6 +43,8 @@ import { RULE_LIMITS } from './rules.ts';
 import { clusterTag, EVERY, isOrderTag, readTags, valueTag, whoseTag } from './tags.ts';
 import { bulkActions } from './bulk-actions.ts';
 import { nothingOrdered } from '../../src/provision/nothing-ordered.ts';
+import { fewRecords } from '../../src/provision/few-machines.ts';
+import { dropletsInScope, dropletsOf } from './lookups.ts';
 
 /** A clean stop is given this long before the power is cut, and any change of state this long altogether. */
 const SHUTDOWN_MS = 60_000;
@@ -181,15 +184,14 @@ class DigitalOceanDriver implements Driver {
     return made;
   }
 
-  async list(cluster: ClusterTag | ClusterName, signal: AbortSignal): Promise<Machine[]> {
-    const droplets = await (await this.#api()).look().dropletsByTag(whoseTag(cluster), signal);
+  async list(cluster: ClusterTag | ClusterName, signal: AbortSignal, scope: ListScope = {}): Promise<Machine[]> {
+    const droplets = await dropletsInScope((await this.#api()).look(), whoseTag(cluster), scope, signal);
     return droplets.map((droplet) => machineOf(droplet, this.#options, this.#pace.now()));
   }
 
-  async tag({ id }: Machine, tags: Machine['tags'], cluster: ClusterTag, signal: AbortSignal): Promise<void> {
+  async tag({ id }: Machine, tags: Machine['tags'], _cluster: ClusterTag, signal: AbortSignal): Promise<void> {
     const api = (await this.#api()).look();
-    const droplets = await api.dropletsByTag(clusterTag(cluster.clusterId), signal);
-    const before = readTags(droplets.find((one) => String(one.id) === id)?.tags ?? []);
+    const before = readTags((await api.droplet(id, signal))?.tags ?? []);
 
     // A tag is one word, so another value is another tag.
     for (const [key, value] of Object.entries(tags)) {
@@ -210,12 +212,13 @@ class DigitalOceanDriver implements Driver {
     const api = await this.#api();
     const type = { start: 'power_on', stop: 'shutdown', kill: 'power_off', reboot: 'reboot' }[action];
     const actions = new Actions(api, signal);
+    const few = fewRecords(this.#options, ids);
     const goal = powerGoal(action, statusOf);
     const actOn = (name: string): CloudRequest<Droplet> =>
       bulkActions(
         api,
         (id) => actions.start(id, name),
-        action === 'reboot' ? null : (tag) => actions.startByTag(tag, name),
+        action === 'reboot' || few !== null ? null : (tag) => actions.startByTag(tag, name),
         signal,
       );
     const change = {
@@ -228,7 +231,7 @@ class DigitalOceanDriver implements Driver {
     };
     // A droplet looks the same before and after a reboot.
     const isDone = (droplet: Droplet): boolean => action !== 'reboot' && goal.isReached(droplet);
-    const view = this.#view(api, signal, (found) => actions.check(found, isDone));
+    const view = this.#view(api, few, signal, (found) => actions.check(found, isDone));
     return (await changeMachines(view, ids, change, signal)).outcomes;
   }
 
@@ -247,7 +250,7 @@ class DigitalOceanDriver implements Driver {
       isRunning: (droplet: Droplet) => ['new', 'active'].includes(statusOf(droplet)),
     };
     const power = (those: readonly string[], action: PowerAction) => this.power(those, action, signal);
-    const view = this.#view(api, signal, (found) => actions.check(found, isSo));
+    const view = this.#view(api, fewRecords(this.#options, ids), signal, (found) => actions.check(found, isSo));
     return changeWhileOff(view, ids, change, power, signal);
   }
 
@@ -257,7 +260,9 @@ class DigitalOceanDriver implements Driver {
       api.destroy(id, signal).catch((error: unknown) => {
         if (!isNotFound(failureIn(error))) throw error;
       });
-    const { calls, send: act } = bulkActions(api, one, (tag) => api.destroyByTag(tag, signal), signal);
+    const few = fewRecords(this.#options, ids);
+    const byTag = few === null ? (tag: string) => api.destroyByTag(tag, signal) : null;
+    const { calls, send: act } = bulkActions(api, one, byTag, signal);
     let untagged: Promise<void> | undefined;
     const change = {
       calls,
@@ -271,20 +276,26 @@ class DigitalOceanDriver implements Driver {
       isReached: (droplet: Droplet | undefined) => droplet === undefined,
       whenMissing: (id: string) => done(id, 'already gone'),
     };
-    const { outcomes, before } = await changeMachines(this.#view(api, signal), ids, change, signal);
-    return clearedUp(outcomes, () => this.#removeNetworks(api, before, new Set(ids), signal));
+    const { outcomes, before } = await changeMachines(this.#view(api, few, signal), ids, change, signal);
+    if (few === null) return clearedUp(outcomes, () => this.#removeNetworks(api, before, new Set(ids), signal));
+
+    const orders = new Set(among(before, ids).flatMap(({ tags }) => tags.filter(isOrderTag)));
+    return clearedUp(outcomes, () => removeTags(api, [...orders], signal));
   }
 
-  /** One list of all droplets a look. */
+  /** Each poll reads the `few` droplets by ID, or else lists all. */
   #view(
     api: DigitalOceanApi,
+    few: readonly Machine[] | null,
     signal: AbortSignal,
     onList?: (found: ReadonlyMap<string, Droplet>) => Promise<void>,
   ): CloudView<Droplet> {
     return {
       noun: 'droplet',
-      fetch: async () => {
-        const found = new Map((await api.dropletsByTag(EVERY, signal)).map((droplet) => [String(droplet.id), droplet]));
+      fetch: async (ids) => {
+        const pending = few?.filter(({ id }) => ids.includes(id));
+        const droplets = await (pending ? dropletsOf(api, pending, signal) : api.dropletsByTag(EVERY, signal));
+        const found = new Map(droplets.map((droplet) => [String(droplet.id), droplet]));
         await onList?.(found);
         return { found };
       },

@@ -52,7 +52,9 @@ export async function lookUp(
   }
   for (const name of names) {
     if (found.has(name)) continue;
-    const byName = (await api.dropletsByName(name, signal)).find((droplet) => droplet.tags.includes(orderTag(orderId)));
+    const byName = (await api.dropletsByName([name], signal)).find((droplet) =>
+      droplet.tags.includes(orderTag(orderId)),
+    );
     if (byName !== undefined) found.set(name, byName);
   }
   return [...found.values()];

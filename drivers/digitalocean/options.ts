@@ -5,6 +5,7 @@ import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
 import { Destination, hasEffect, selectsAccount, IMAGE_EFFECT } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
+import type { RecordedMachines } from '../../src/provision/few-machines.ts';
 
 export const DigitalOceanOptions = v.strictObject({
   /** The account's token (`DIGITALOCEAN_ACCESS_TOKEN`). */
@@ -36,7 +37,7 @@ export const DigitalOceanOptions = v.strictObject({
   concurrency: v.optional(count(1, 32), 8),
   api_url: v.optional(Destination, 'https://api.digitalocean.com/v2/'),
 });
-export type DigitalOceanOptions = v.InferOutput<typeof DigitalOceanOptions>;
+export type DigitalOceanOptions = v.InferOutput<typeof DigitalOceanOptions> & RecordedMachines;
 
 /** Which environment variable gives which key, first found first. */
 export const ENVIRONMENT = {

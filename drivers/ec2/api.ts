@@ -206,8 +206,13 @@ export class Ec2Region {
   }
 
   /** All instances with the tags, ended ones left out. */
-  async instances(tags: Readonly<Record<string, string>>, signal: AbortSignal): Promise<Sdk.Instance[]> {
+  async instances(
+    tags: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+    more: readonly Sdk.Filter[] = [],
+  ): Promise<Sdk.Instance[]> {
     const Filters = [
+      ...more,
       { Name: 'instance-state-name', Values: ['pending', 'running', 'stopping', 'stopped'] },
       ...Object.entries(tags).map(([key, value]) => ({ Name: `tag:${key}`, Values: [value] })),
     ];

@@ -23,6 +23,7 @@ import {
   type CreateOrder,
   type Driver,
   ListedInPart,
+  type ListScope,
   type PowerAction,
   type Problem,
   problemOf,
@@ -179,8 +180,8 @@ class Ec2Driver implements Driver {
     return { fallbackZones, image, keyName, groups: [...groups, ...this.#options.security_groups], subnets };
   }
 
-  async list(cluster: ClusterTag | ClusterName, signal: AbortSignal, regions?: readonly string[]): Promise<Machine[]> {
-    const { found, down } = await this.#regions.sweep(whoseTag(cluster), signal, regions);
+  async list(cluster: ClusterTag | ClusterName, signal: AbortSignal, scope?: ListScope): Promise<Machine[]> {
+    const { found, down } = await this.#regions.sweep(whoseTag(cluster), signal, scope);
     const machines = found.map(({ region, instance }) => this.#machine(region, instance));
     if (down.size > 0) throw new ListedInPart(machines, down);
     return machines;
@@ -267,7 +268,7 @@ class Ec2Driver implements Driver {
     };
   }
 
-  /** One list of each region a look. */
+  /** Each poll takes one list in each region. */
   #view(signal: AbortSignal): CloudView<Found> {
     return {
       noun: 'instance',
@@ -296,6 +297,7 @@ class Ec2Driver implements Driver {
     const clear = async (one: Found): Promise<void> => {
       const { region } = one;
       const clusterId = clusterOf(one);
+      if (this.#regions.areFew([...asked], region.name)) return;
       if (clusterId !== undefined && (await region.instances({ 'belt.cluster-id': clusterId }, signal)).length === 0)
         await removeNetwork(region, clusterId, this.#pace, signal);
     };

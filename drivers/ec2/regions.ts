@@ -4,13 +4,17 @@
  */
 import type * as Sdk from '@aws-sdk/client-ec2';
 import { type BeltError, isBeltError } from '../../src/errors.ts';
-import { type Answers, askEach } from '../../src/concurrency/fan-out.ts';
+import { type Answers, askEach, gather } from '../../src/concurrency/fan-out.ts';
 import type { RegionList } from '../../src/provision/searched-regions.ts';
 import { regionOfId } from '../../src/machines/regional-id.ts';
 import { failureMatters, firstAnswer, judgeRegions } from '../../src/provision/outages.ts';
 import { Ec2Region, OURS, type Ec2Ports } from './api.ts';
 import type { Ec2Options } from './options.ts';
 import { DENIED_BY_ORGANIZATION } from './errors.ts';
+import { uniqBy } from 'es-toolkit/array';
+import type { ListScope } from '../../src/provision/driver.ts';
+import { fewRecords } from '../../src/provision/few-machines.ts';
+import { idFilter, requestsFor } from './lookups.ts';
 
 /** Calls under way at once in all regions together. */
 export const CONCURRENCY = 8;
@@ -24,6 +28,8 @@ export interface Found {
   readonly region: Ec2Region;
   readonly instance: Sdk.Instance;
 }
+
+const idsIn = (ids: readonly string[], region: string): string[] => ids.filter((id) => regionOfId(id) === region);
 
 export class Regions {
   readonly #options: Ec2Options;
@@ -78,28 +84,40 @@ export class Regions {
   async sweep(
     tags: Readonly<Record<string, string>>,
     signal: AbortSignal,
-    watched?: readonly string[],
+    scope: ListScope = {},
   ): Promise<Answers<Found>> {
-    const find = async (region: Ec2Region): Promise<Found[]> =>
-      (await region.instances(tags, signal)).map((instance) => ({ region, instance }));
+    const find = async (region: Ec2Region): Promise<Found[]> => {
+      const instances = await gather(requestsFor(scope, region.name), 8, (more) =>
+        region.instances(tags, signal, more),
+      );
+      return uniqBy(instances, ({ InstanceId }) => InstanceId).map((instance) => ({ region, instance }));
+    };
+    const watched = scope.regions;
     if (watched === undefined) return this.askAll(find, signal);
 
     for (const name of watched) this.#options.outages?.end(name);
     return judgeRegions(this.#options, watched, await this.ask(watched, (region) => find(region.look())));
   }
 
-  /** All of belt's instances in the regions of these ids, by id. */
+  /** Whether the IDs of this region are a few of its many instances. */
+  areFew(ids: readonly string[], region: string): boolean {
+    return fewRecords(this.#options, idsIn(ids, region), region) !== null;
+  }
+
+  /** belt's instances in the regions of these IDs, by ID. Where they {@link areFew}, the others are left out. */
   async byId(
     ids: readonly string[],
     signal: AbortSignal,
   ): Promise<{ found: Map<string, Found>; down: ReadonlyMap<string, BeltError> }> {
     const { found, down } = await this.ask(
       ids.map(regionOfId).filter((name) => name !== ''),
-      async (region) =>
-        (await region.instances({ [OURS]: '1' }, signal)).map((instance): [string, Found] => [
+      async (region) => {
+        const more = this.areFew(ids, region.name) ? [idFilter(idsIn(ids, region.name))] : [];
+        return (await region.instances({ [OURS]: '1' }, signal, more)).map((instance): [string, Found] => [
           `${region.name}/${instance.InstanceId}`,
           { region, instance },
-        ]),
+        ]);
+      },
     );
     return { found: new Map(found), down };
   }

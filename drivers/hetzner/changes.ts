@@ -10,6 +10,7 @@ import { statusOf } from './machine.ts';
 import { removeResources } from './cluster-resources.ts';
 import { LABELS, owned, withLabel } from './resources.ts';
 import { type Action, Server } from './schemas.ts';
+import { fewRecords } from '../../src/provision/few-machines.ts';
 
 /** How long a server may take to shut down before its power is cut, ms. */
 const SHUTDOWN_MS = 60_000;
@@ -39,7 +40,8 @@ class ServerView implements CloudView<Server> {
     const started = [...this.#actions];
     const actions = await this.#api.refresh(started.map(([, action]) => action));
     for (const [at, [id]] of started.entries()) this.#actions.set(id, actions[at] as Action);
-    const servers = ids.length <= this.#pages ? await this.#readEach(ids) : await this.#readAll();
+    const isFew = ids.length <= this.#pages || fewRecords(this.#api.options, ids) !== null;
+    const servers = isFew ? await this.#readEach(ids) : await this.#readAll();
     return { found: new Map(servers.map((server) => [String(server.id), server])) };
   }
 
@@ -125,6 +127,8 @@ export async function destroy(api: Api, ids: readonly string[]): Promise<Outcome
     whenMissing: (id: string) => done(id, 'already gone'),
   };
   const { outcomes, before } = await changeMachines(new ServerView(api), ids, change, api.signal);
+  if (fewRecords(api.options, ids) !== null) return outcomes;
+
   const requested = new Set(ids);
   const clusterOf = ({ labels }: Server): string => labels[LABELS.clusterId] ?? '';
   const emptied = [...Map.groupBy(before.values(), clusterOf)].filter(([, servers]) =>

@@ -55,11 +55,11 @@ export function createDriver(options: HetznerOptions, ports: ApiPorts = {}): Dri
       // An update replaces all labels.
       await api.call('PUT', `servers/${encodeURIComponent(id)}`, { labels: { ...server?.labels, ...tags } });
     },
-    async list(cluster, signal) {
+    async list(cluster, signal, scope) {
       const api = open(signal).look();
       const servers = await (cluster.clusterId === null
         ? withLabel(api, 'server', Server, LABELS.cluster, cluster.cluster)
-        : owned(api, 'server', Server, cluster));
+        : owned(api, 'server', Server, cluster, scope));
       return servers
         .filter(({ status }) => status !== 'deleting')
         .map((one) => machineOf(one, options.ssh_user, now()));

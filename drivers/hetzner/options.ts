@@ -5,6 +5,7 @@ import { count } from '../../src/machines/count-option.ts';
 import { FIREWALL_KEYS } from '../../src/machines/firewall-options.ts';
 import { Destination, hasEffect, selectsAccount, IMAGE_EFFECT } from '../../src/machines/option-effects.ts';
 import { SshUser } from '../../src/machines/user-option.ts';
+import type { RecordedMachines } from '../../src/provision/few-machines.ts';
 
 export const DEFAULT_IMAGE = 'debian-13';
 
@@ -26,7 +27,7 @@ export const HetznerOptions = v.strictObject({
   concurrency: v.optional(count(1, 32), 8),
   api_url: v.optional(Destination, 'https://api.hetzner.cloud/v1'),
 });
-export type HetznerOptions = v.InferOutput<typeof HetznerOptions>;
+export type HetznerOptions = v.InferOutput<typeof HetznerOptions> & RecordedMachines;
 
 /** The variables of Hetzner's own CLI. */
 export const ENVIRONMENT = {

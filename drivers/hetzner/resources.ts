@@ -6,6 +6,8 @@ import type { ClusterTag } from '../../src/machines/machine.ts';
 import { type Api, field, parse } from './api.ts';
 import { ignoring } from './errors.ts';
 import { type Resource, Started } from './schemas.ts';
+import { GENERATION_TAG } from '../../src/machines/generation.ts';
+import type { ListScope } from '../../src/provision/driver.ts';
 
 export const LABELS = {
   clusterId: 'belt.cluster-id',
@@ -30,8 +32,15 @@ export async function owned<S extends ResourceSchema>(
   kind: string,
   schema: S,
   { clusterId }: Pick<ClusterTag, 'clusterId'>,
+  scope: ListScope = {},
 ): Promise<v.InferOutput<S>[]> {
-  return withLabel(api, kind, schema, LABELS.clusterId, clusterId);
+  return withLabel(api, kind, schema, LABELS.clusterId, clusterId, selectorsOf(scope));
+}
+
+function selectorsOf({ named, successors }: ListScope): string[] {
+  if (named !== undefined) return [`${LABELS.name} in (${named.names.join()})`];
+  if (successors !== undefined) return [GENERATION_TAG, `${GENERATION_TAG} notin (${successors.generations.join()})`];
+  return [];
 }
 
 /** The resources that have a label, by default with any value. belt rechecks the label, since it may delete them. */
@@ -41,8 +50,10 @@ export async function withLabel<S extends ResourceSchema>(
   schema: S,
   label: string,
   value?: string,
+  more: readonly string[] = [],
 ): Promise<v.InferOutput<S>[]> {
-  const query = { label_selector: value === undefined ? label : `${label}=${value}`, sort: 'id:asc' };
+  const selectors = [value === undefined ? label : `${label}=${value}`, ...more];
+  const query = { label_selector: selectors.join(), sort: 'id:asc' };
   const matching = (await api.list(kind, schema, query)).filter(
     ({ labels }) => labels[label] !== undefined && labels[label] === (value ?? labels[label]),
   );

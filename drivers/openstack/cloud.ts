@@ -2,12 +2,14 @@
  * Access to all regions of a cloud. Logs in once per run and queries regions concurrently. An unreachable region is
  * reported without failing the others.
  */
+import * as v from 'valibot';
+
 import { BeltError } from '../../src/errors.ts';
-import { type Answers, askEach } from '../../src/concurrency/fan-out.ts';
+import { type Answers, askEach, gather } from '../../src/concurrency/fan-out.ts';
 import { type Pace, realPace } from '../../src/concurrency/clock.ts';
 import { RateLimiter } from '../../src/concurrency/rate-limit.ts';
 import { CLOUD_RETRY, LOOK_RETRY } from '../../src/concurrency/retry.ts';
-import { regionOfId } from '../../src/machines/regional-id.ts';
+import { regionOfId, withinRegion } from '../../src/machines/regional-id.ts';
 import { judgeRegions } from '../../src/provision/outages.ts';
 import { type Server, Server as ServerSchema } from './responses.ts';
 import { OpenStackRegion, regionsOf } from './api.ts';
@@ -17,7 +19,10 @@ import { type Login, Session } from './identity.ts';
 import { limitOf } from './limits.ts';
 import { machineId } from './machine.ts';
 import type { OpenStackOptions } from './options.ts';
-import { MANAGED_TAG } from './tags.ts';
+import { generationTag, MANAGED_TAG } from './tags.ts';
+import type { ListScope } from '../../src/provision/driver.ts';
+import { fewRecords } from '../../src/provision/few-machines.ts';
+import { hasStatus } from './errors.ts';
 
 export interface OpenStackPorts {
   readonly pace?: Pace;
@@ -122,11 +127,18 @@ export class Cloud {
   }
 
   /** Lists the tagged servers in all searched regions, or in those that a poll watches. A region that is down fails quickly. */
-  async listTagged(tag: string, signal: AbortSignal, watched?: readonly string[]): Promise<Answers<RegionServer>> {
+  async listTagged(tag: string, signal: AbortSignal, scope: ListScope = {}): Promise<Answers<RegionServer>> {
+    const watched = scope.regions;
+    const filter = { names: scope.named?.names, withoutTags: scope.successors?.generations.map(generationTag) };
     for (const name of watched ?? []) this.options.outages?.end(name);
     return this.listIn(watched ?? (await this.regionNames(signal)), async (region) =>
-      (await serversIn(region, tag, signal)).map((server) => ({ region, server })),
+      (await serversIn(region, tag, signal, filter)).map((server) => ({ region, server })),
     );
+  }
+
+  /** Whether the IDs of this region are a few of its many servers. */
+  areFew(ids: readonly string[], region: string): boolean {
+    return fewRecords(this.options, idsIn(ids, region), region) !== null;
   }
 
   /** Looks up servers by machine id. */
@@ -135,14 +147,39 @@ export class Cloud {
     signal: AbortSignal,
   ): Promise<{ found: Map<string, RegionServer>; down: ReadonlyMap<string, BeltError> }> {
     const wanted = new Set(ids);
+    const read = (region: OpenStackRegion): Promise<Server[]> =>
+      this.areFew(ids, region.name)
+        ? gather(idsIn(ids, region.name), REGION_CONCURRENCY, (id) => serverWithId(region, withinRegion(id), signal))
+        : serversIn(region, MANAGED_TAG, signal);
     const { found, down } = await this.queryRegions(ids.map(regionOfId), async (region) =>
-      (await serversIn(region, MANAGED_TAG, signal)).map((server): [string, RegionServer] => [
+      (await read(region)).map((server): [string, RegionServer] => [
         machineId(region.name, server.id),
         { region, server },
       ]),
     );
     return { found: new Map(found.filter(([id]) => wanted.has(id))), down };
   }
+}
+
+const idsIn = (ids: readonly string[], region: string): string[] => ids.filter((id) => regionOfId(id) === region);
+
+const exists = ({ status }: Server): boolean => status !== 'DELETED' && status !== 'SOFT_DELETED';
+
+/** Empty if the server is gone. */
+async function serverWithId(region: OpenStackRegion, id: string, signal: AbortSignal): Promise<Server[]> {
+  try {
+    const path = `/servers/${encodeURIComponent(id)}`;
+    const { server } = await region.read('nova', path, v.object({ server: ServerSchema }), signal);
+    return [server].filter(exists);
+  } catch (error) {
+    if (hasStatus(error, 404)) return [];
+    throw error;
+  }
+}
+
+interface ServerFilter {
+  readonly names?: readonly string[] | undefined;
+  readonly withoutTags?: readonly string[] | undefined;
 }
 
 /** The maximum length of a name pattern. Some proxies in front of Nova limit the request head to 4 KB. */
@@ -159,10 +196,11 @@ export async function serversIn(
   region: OpenStackRegion,
   tag: string,
   signal: AbortSignal,
-  names?: readonly string[],
+  { names, withoutTags }: ServerFilter = {},
 ): Promise<Server[]> {
   const name = names === undefined ? '' : anyOf(names);
-  const query = name === '' || name.length > PATTERN_MAX ? { tags: tag } : { tags: tag, name };
-  const servers = await region.all('nova', '/servers/detail', ServerSchema, signal, query);
-  return servers.filter(({ status }) => status !== 'DELETED' && status !== 'SOFT_DELETED');
+  const query: Record<string, string> = { tags: tag };
+  if (name !== '' && name.length <= PATTERN_MAX) query['name'] = name;
+  if (withoutTags !== undefined) query['not-tags-any'] = withoutTags.join();
+  return (await region.all('nova', '/servers/detail', ServerSchema, signal, query)).filter(exists);
 }

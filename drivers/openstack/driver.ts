@@ -2,6 +2,8 @@
  * The OpenStack driver. Tags mark ownership. Servers are created individually with bounded concurrency, and listed in
  * one pass per region.
  */
+import * as v from 'valibot';
+
 import { ERROR_CODES, isBeltError, type Outcome } from '../../src/errors.ts';
 import { eachOf, fanOut } from '../../src/concurrency/fan-out.ts';
 import type { ClusterName, ClusterTag, Machine, MachineType } from '../../src/machines/machine.ts';
@@ -10,6 +12,7 @@ import {
   type CreateOrder,
   type Driver,
   ListedInPart,
+  type ListScope,
   type PowerAction,
   type Problem,
   problemOf,
@@ -30,9 +33,10 @@ import { hasFloatingIps, type OpenStackOptions } from './options.ts';
 import { powerChange, removal, resizeChange } from './power.ts';
 import { removeCluster } from './remove.ts';
 import { RULE_LIMITS } from './rules.ts';
-import { clusterTag, MANAGED_TAG, orderTag } from './tags.ts';
+import { clusterTag, isGenerationTag, MANAGED_TAG, orderTag } from './tags.ts';
 import { firstAnswer } from '../../src/provision/outages.ts';
 import { regionalTypes } from '../../src/provision/regional-types.ts';
+import { GENERATION_TAG } from '../../src/machines/generation.ts';
 
 /** How long the last servers requested by a crashed run may remain unlisted. */
 const LAG_MS = 3_000;
@@ -165,12 +169,12 @@ class OpenStackDriver implements Driver {
   async list(
     { cluster, clusterId }: ClusterTag | ClusterName,
     signal: AbortSignal,
-    regions?: readonly string[],
+    scope?: ListScope,
   ): Promise<Machine[]> {
     const { found, down } = await this.#cloud.listTagged(
       clusterId === null ? MANAGED_TAG : clusterTag(clusterId),
       signal,
-      regions,
+      scope,
     );
     const wanted = found.filter(({ server }) => clusterId !== null || server.metadata['belt.cluster'] === cluster);
     const machines = wanted.map((one) => this.#machine(one));
@@ -184,8 +188,14 @@ class OpenStackDriver implements Driver {
   }
 
   async tag({ id }: Machine, metadata: Machine['tags'], _cluster: ClusterTag, signal: AbortSignal): Promise<void> {
-    const path = `/servers/${id.slice(id.lastIndexOf('/') + 1)}/metadata`;
-    await this.#cloud.region(regionOfId(id)).failFast().call('nova', 'POST', path, { body: { metadata } }, signal);
+    const region = this.#cloud.region(regionOfId(id)).failFast();
+    const path = `/servers/${id.slice(id.lastIndexOf('/') + 1)}`;
+
+    // The tag of the former generation would hide the server from a search for successors.
+    const { tags } = await region.read('nova', `${path}/tags`, v.object({ tags: v.array(v.string()) }), signal);
+    for (const tag of GENERATION_TAG in metadata ? tags.filter(isGenerationTag) : [])
+      await region.remove('nova', `${path}/tags/${encodeURIComponent(tag)}`, signal);
+    await region.call('nova', 'POST', `${path}/metadata`, { body: { metadata } }, signal);
   }
 
   async power(ids: readonly string[], action: PowerAction, signal: AbortSignal): Promise<Outcome[]> {
@@ -209,7 +219,8 @@ class OpenStackDriver implements Driver {
       removed,
       ({ region, server }) => `${region.name} ${server.metadata['belt.cluster-id']}`,
     );
-    const clear = (members: readonly RegionServer[]): Promise<void> => removeLeftovers(members, signal);
+    const clear = (members: readonly RegionServer[]): Promise<void> =>
+      removeLeftovers(members, { areFew: this.#cloud.areFew(ids, members[0]?.region.name ?? '') }, signal);
     return clearedUp(outcomes, () => eachOf([...clusters.values()], clear, 1));
   }
 
@@ -230,12 +241,20 @@ async function isEmptied(region: OpenStackRegion, clusterId: string, signal: Abo
  * Removes ports and floating IPs of servers of one region and cluster, and after the last server everything else that
  * the cluster has there.
  */
-async function removeLeftovers(removed: readonly RegionServer[], signal: AbortSignal): Promise<void> {
+async function removeLeftovers(
+  removed: readonly RegionServer[],
+  { areFew }: { readonly areFew: boolean },
+  signal: AbortSignal,
+): Promise<void> {
   const [{ region, server }] = removed as readonly [RegionServer];
   const clusterId = server.metadata['belt.cluster-id'];
   if (clusterId === undefined) return;
-  if (await isEmptied(region, clusterId, signal)) return removeCluster(region, clusterId, signal);
-  const floating = await ownFloatingIps(region, clusterId, signal);
+  if (!areFew && (await isEmptied(region, clusterId, signal))) return removeCluster(region, clusterId, signal);
+
+  const all = areFew ? null : await ownFloatingIps(region, clusterId, signal);
   const ports = removed.flatMap((one) => one.server.metadata[PORT] ?? []);
-  await eachOf(ports, (port) => removePort(region, port, floating, signal));
+  await eachOf(ports, async (port) => {
+    const floating = all ?? (await ownFloatingIps(region, clusterId, signal, { port_id: port }));
+    await removePort(region, port, floating, signal);
+  });
 }

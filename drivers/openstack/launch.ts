@@ -11,8 +11,9 @@ import { IMAGE, LOGIN, NETWORK, PORT } from './machine.ts';
 import type { RegionNetwork } from './network.ts';
 import { loginOfImage } from './nova-resources.ts';
 import type { OpenStackOptions } from './options.ts';
-import { clusterTag, MANAGED_TAG, orderTag } from './tags.ts';
+import { clusterTag, generationTag, MANAGED_TAG, orderTag } from './tags.ts';
 import { backingSnapshotsOf } from './volumes.ts';
+import { generationOf } from '../../src/machines/generation.ts';
 
 /** Nova's limit on base64-encoded user data, in bytes. */
 const USER_DATA_MAX = 65_535;
@@ -77,7 +78,7 @@ export function serverBody(
     flavorRef: flavor.id,
     ...diskFor(resources, options),
     networks: [{ port: port.id }],
-    tags: [MANAGED_TAG, clusterTag(order.clusterId), orderTag(order.id)],
+    tags: [MANAGED_TAG, clusterTag(order.clusterId), orderTag(order.id), generationTag(generationOf(order).number)],
     metadata: {
       ...order.tags,
       'belt.cluster-id': order.clusterId,

@@ -177,8 +177,16 @@ export function ownRouters(region: OpenStackRegion, clusterId: string, signal: A
 export function ownPorts(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<Port[]> {
   return region.all('neutron', '/ports', Port, signal, { description: ownerDescription(clusterId) });
 }
-export function ownFloatingIps(region: OpenStackRegion, clusterId: string, signal: AbortSignal): Promise<FloatingIp[]> {
-  return region.all('neutron', '/floatingips', FloatingIp, signal, { description: ownerDescription(clusterId) });
+export function ownFloatingIps(
+  region: OpenStackRegion,
+  clusterId: string,
+  signal: AbortSignal,
+  filter: { readonly port_id?: string } = {},
+): Promise<FloatingIp[]> {
+  return region.all('neutron', '/floatingips', FloatingIp, signal, {
+    ...filter,
+    description: ownerDescription(clusterId),
+  });
 }
 
 /** Detaches a router from its networks and removes it. */

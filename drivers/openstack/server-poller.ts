@@ -40,6 +40,6 @@ export class ServerPoller {
     this.#names = new Set();
     this.#running = this.#next;
     this.#next = undefined;
-    return serversIn(this.#region, this.#tag, this.#signal, names);
+    return serversIn(this.#region, this.#tag, this.#signal, { names });
   }
 }

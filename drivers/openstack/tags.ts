@@ -7,5 +7,11 @@
 export const MANAGED_TAG = 'belt';
 export const clusterTag = (clusterId: string): string => `belt-c:${clusterId}`;
 export const orderTag = (orderId: string): string => `belt-req:${orderId}`;
+/**
+ * Nova cannot filter by metadata, so a tag repeats the generation with which a server was created. A search for successors
+ * skips the servers with the tag of a known generation. A server without any such tag is always read.
+ */
+export const generationTag = (number: number): string => `belt-g:${number}`;
+export const isGenerationTag = (tag: string): boolean => tag.startsWith('belt-g:');
 /** The description of everything but servers. */
 export const ownerDescription = clusterTag;

@@ -2,7 +2,6 @@
 import { statSync } from 'node:fs';
 
 import { BeltError, isBeltError } from '../errors.ts';
-import { withSelected } from '../operations/machines/select-names.ts';
 import { readSystemError } from '../workspace/hints/system-error.ts';
 import { Workspace } from '../workspace/workspace.ts';
 import type { Names, Workplace } from './workplace.ts';
@@ -97,5 +96,6 @@ export const listOf = (names: Names): readonly string[] => (typeof names === 'st
 
 /** The ranges in `names`, with selectors such as `@role=worker` resolved. */
 export async function rangesOf(workspace: Workspace, names: Names): Promise<readonly string[]> {
+  const { withSelected } = await import('../operations/machines/select-names.ts');
   return (await withSelected(workspace, { ranges: listOf(names) })).ranges;
 }

@@ -1,4 +1,4 @@
-/** `belt create`, `belt ls` and `belt rm`. */
+/** `belt create` and `belt rm`. */
 import * as v from 'valibot';
 
 import { BeltError, type Outcome } from '../errors.ts';
@@ -9,7 +9,6 @@ import { previewCreate as planCreate } from '../operations/machines/create-previ
 import { type ResolvedRequest, resolveCreateRequest } from '../operations/orders/create-request.ts';
 import { removeMachines as remove } from '../operations/machines/remove-machines.ts';
 import { expandRanges } from '../range/expand.ts';
-import { listFleet } from '../workspace/machines.ts';
 import { endDryRun, stepOn } from '../workspace/propose.ts';
 import type { Workspace } from '../workspace/workspace.ts';
 import { libraryFunction, listOf, previewFunction } from './call.ts';
@@ -89,13 +88,6 @@ export const previewCreate: (place: Workplace, request: CreateRequest) => Promis
     );
     endDryRun(ws, steps);
   },
-);
-
-/** Lists the cluster's machines, as currently reported by the clouds. */
-export const listMachines: (place: Workplace) => Promise<readonly Machine[]> = libraryFunction(
-  'ls',
-  [],
-  async (ws) => (await listFleet(ws)).machines,
 );
 
 function readNames(names: unknown): Names {

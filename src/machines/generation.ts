@@ -15,7 +15,7 @@ export interface Generation {
 /** The generation of a cluster that was never recovered, and of every machine without the tag. */
 export const FIRST_GENERATION: Generation = { number: 1, hasAliases: false };
 
-const GENERATION_TAG = 'belt.generation';
+export const GENERATION_TAG = 'belt.generation';
 const ALIAS_TAG = 'belt.alias';
 
 type Tagged = Pick<Machine, 'tags'>;

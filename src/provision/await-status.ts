@@ -6,6 +6,7 @@ import { type Driver, ListedInPart } from './driver.ts';
 import { listedByName } from '../planning/machines/fleet.ts';
 import { pollDelayMs } from '../concurrency/poll.ts';
 import { realPace, type Pace } from '../concurrency/clock.ts';
+import { isFew } from './few-machines.ts';
 
 /** Whether a machine is where it was waited for: null while it is on the way. */
 function arrival(machine: Machine | undefined, wanted: MachineStatus): Outcome<Machine> | null {
@@ -58,6 +59,8 @@ export interface AwaitOptions {
   readonly names: readonly string[];
   /** As they were made, where others may have the same names. */
   readonly known?: readonly Machine[];
+  /** The number of the cluster's machines. A few of many are looked up instead of listed. */
+  readonly recorded?: number;
   readonly wanted: MachineStatus;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
@@ -121,12 +124,15 @@ function late(name: string, { wanted, timeoutMs }: AwaitOptions, cause: unknown)
 async function listAll({
   driver,
   tag,
+  names,
   known,
+  recorded = 0,
   signal,
 }: AwaitOptions): Promise<{ machines: readonly Machine[]; isWhole: boolean }> {
   const regions = known && [...new Set(known.map(({ region }) => region))];
+  const named = known && isFew(names.length, recorded) ? { names, records: known, includesUnnamed: false } : undefined;
   try {
-    return { machines: await driver.list(tag, signal, regions), isWhole: true };
+    return { machines: await driver.list(tag, signal, regions && { regions, named }), isWhole: true };
   } catch (error) {
     if (error instanceof ListedInPart) return { machines: error.machines, isWhole: false };
     throw error;

@@ -8,7 +8,7 @@
 import { BeltError } from '../errors.ts';
 import { hasAlias } from '../machines/generation.ts';
 import type { Machine } from '../machines/machine.ts';
-import { type CreateOrder, type Created, type Driver, ListedInPart } from './driver.ts';
+import { type CreateOrder, type Created, type Driver, ListedInPart, type ListScope } from './driver.ts';
 
 export interface AliasScheme {
   readonly aliasOf: (name: string) => string;
@@ -31,6 +31,11 @@ export function withCloudNames(driver: Driver, { aliasOf, nameOf }: AliasScheme)
   const named = (machine: Machine): Machine =>
     hasAlias(machine) ? { ...machine, name: nameOf(machine.name) } : machine;
 
+  function withAliases(scope: ListScope | undefined): ListScope | undefined {
+    if (scope?.named === undefined) return scope;
+    return { ...scope, named: { ...scope.named, names: scope.named.names.flatMap((name) => [name, aliasOf(name)]) } };
+  }
+
   async function* createWithAliases(order: CreateOrder, signal: AbortSignal): AsyncIterable<Created> {
     const machines = order.machines.map((machine) => ({ ...machine, name: aliasOf(machine.name) }));
     // A lost machine may have its name or its alias, and some clouds ignore the case.
@@ -48,9 +53,9 @@ export function withCloudNames(driver: Driver, { aliasOf, nameOf }: AliasScheme)
     ...(driver.tag && { tag: driver.tag.bind(driver) }),
     types: (signal, regions) => driver.types(signal, regions),
     create: (order, signal) => (hasAlias(order) ? createWithAliases(order, signal) : driver.create(order, signal)),
-    async list(cluster, signal, regions) {
+    async list(cluster, signal, scope) {
       try {
-        return (await driver.list(cluster, signal, regions)).map(named);
+        return (await driver.list(cluster, signal, withAliases(scope))).map(named);
       } catch (error) {
         throw error instanceof ListedInPart ? new ListedInPart(error.machines.map(named), error.regions) : error;
       }

@@ -16,11 +16,12 @@ import {
 import type { ClusterTag, Machine } from '../machines/machine.ts';
 import { compressNames } from '../range/compress.ts';
 import { nameProblem } from '../range/names.ts';
-import type { Created, Driver } from './driver.ts';
+import type { Created, Driver, NamedMachines } from './driver.ts';
 import { type Lister, sweep } from './fleet.ts';
 import { type Outage, isDown, type Sweep } from '../planning/machines/fleet.ts';
 import { forget, record } from '../state/machine-records.ts';
 import { NothingOrdered } from './nothing-ordered.ts';
+import { lookupOf } from './few-machines.ts';
 
 export interface CreateDeps {
   readonly store: StateStore;
@@ -45,13 +46,15 @@ export interface CreateDeps {
  */
 export async function prepareCreate(ask: CreateAsk, deps: CreateDeps): Promise<CreatePlan> {
   const { store } = deps;
-  const sweeps = await lookAtAll(ask, deps);
+  const named = lookupFor(ask, store.state);
+  const sweeps = await lookAtAll(ask, deps, named);
   deps.onListed?.();
   const down = sweeps.flatMap((one) => one.down);
   refuseUnanswered(ask, store.state, down);
   for (const one of down) deps.onDown?.(one);
   const swept = new Set(sweeps.map((one) => one.driver));
-  const hasAnswered = (machine: Machine): boolean => swept.has(machine.driver) && !isDown(down, machine);
+  const hasAnswered = (machine: Machine): boolean =>
+    swept.has(machine.driver) && !isDown(down, machine) && (named?.names.includes(machine.name) ?? true);
   const listed = sweeps.flatMap((one) => one.machines);
   const found = existingMachines(
     Object.values(store.state.machines),
@@ -77,12 +80,25 @@ export async function prepareCreate(ask: CreateAsk, deps: CreateDeps): Promise<C
   return plan;
 }
 
+/** What an interrupted command has left can only be settled with the whole list. */
+function lookupFor(ask: CreateAsk, { machines, orders, removals }: Readonly<ClusterState>): NamedMachines | undefined {
+  if (Object.keys(orders).length + Object.keys(removals).length > 0) return undefined;
+
+  const names = ask.machines.map(({ name }) => name);
+  const named = lookupOf(machines, names);
+  return named && { ...named, includesUnnamed: true };
+}
+
 /** After this time a list is asked for again, ms. */
 const AGAIN_MS = 2_000;
 
 /** What the clouds list. A machine that ran, and that one list lacks, is made again only when a second one agrees. */
-async function lookAtAll(ask: CreateAsk, { driver, otherDrivers, tag, store, signal }: CreateDeps): Promise<Sweep[]> {
-  const look = (): Promise<Sweep[]> => sweep([driver, ...otherDrivers], tag, signal);
+async function lookAtAll(
+  ask: CreateAsk,
+  { driver, otherDrivers, tag, store, signal }: CreateDeps,
+  named: NamedMachines | undefined,
+): Promise<Sweep[]> {
+  const look = (): Promise<Sweep[]> => sweep([driver, ...otherDrivers], tag, signal, named);
   const first = await look();
   const listed = new Set(first.flatMap(({ machines }) => machines.map(({ name }) => name)));
   const { machines, removals } = store.state;

@@ -114,6 +114,30 @@ const SKEW_MS = 900_000;
 export const mayGetAddress = (startedMs: number, nowMs: number): boolean =>
   nowMs - startedMs < ADDRESS_LAG_MS && startedMs - nowMs < SKEW_MS;
 
+/** A few machines of a large cluster (few-machines.ts). */
+export interface NamedMachines {
+  readonly names: readonly string[];
+  /** The machines that belt knows under these names, of any driver. */
+  readonly records: readonly Machine[];
+  /** Whether to find the members of a batch that have yet to get their name tags. That may require a whole list. */
+  readonly includesUnnamed: boolean;
+}
+
+/** The machines of a newer generation than any of `generations` (machines/generation.ts). */
+export interface Successors {
+  readonly generations: readonly number[];
+  /** The known managers, of any driver. A rebuild marks them, which a cloud's search may show late. */
+  readonly managers: readonly Machine[];
+}
+
+/** The machines that the caller of `list` requires. A driver may return others too, and so may ignore the scope. */
+export interface ListScope {
+  /** The regions that a poll watches. */
+  readonly regions?: readonly string[] | undefined;
+  readonly named?: NamedMachines | undefined;
+  readonly successors?: Successors | undefined;
+}
+
 export type PowerAction = 'start' | 'stop' | 'kill' | 'reboot' | 'pause' | 'unpause';
 
 /**
@@ -153,10 +177,10 @@ export interface Driver {
   create(order: CreateOrder, signal: AbortSignal): AsyncIterable<Created>;
   /**
    * Every machine of the cluster, in one sweep of each account and region, destroyed ones left out; of all clusters of
-   * a name where no id is given. Throws {@link ListedInPart} where only some regions answer. A poll passes the
-   * `regions` that it watches, and the result may then lack the machines of other regions.
+   * a name where no id is given. Throws {@link ListedInPart} where only some regions answer. The result may lack
+   * the machines outside `scope`.
    */
-  list(cluster: ClusterTag | ClusterName, signal: AbortSignal, regions?: readonly string[]): Promise<Machine[]>;
+  list(cluster: ClusterTag | ClusterName, signal: AbortSignal, scope?: ListScope): Promise<Machine[]>;
   /**
    * The machine as the configuration describes it now, for a driver whose machines the user lists: login, port and
    * address may have been corrected since. Dials nothing.

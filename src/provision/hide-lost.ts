@@ -26,8 +26,8 @@ export function hideLost(driver: Driver, known: Known): Driver {
       const takenNames = own().map(({ machine }) => machine.name);
       return driver.create(takenNames.length === 0 ? order : { ...order, takenNames }, signal);
     },
-    list: (cluster, signal, regions) =>
-      driver.list(cluster, signal, regions).then(withoutLost, (error: unknown) => {
+    list: (cluster, signal, scope) =>
+      driver.list(cluster, signal, scope).then(withoutLost, (error: unknown) => {
         throw error instanceof ListedInPart ? new ListedInPart(withoutLost(error.machines), error.regions) : error;
       }),
   };

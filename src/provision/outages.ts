@@ -7,6 +7,7 @@
 import { monotonicMs } from '../concurrency/clock.ts';
 import { type Answers, askEach } from '../concurrency/fan-out.ts';
 import { BeltError, isBeltError } from '../errors.ts';
+import type { RecordedMachines } from './few-machines.ts';
 
 /** How long a region's outage is remembered, ms. */
 export const REMEMBER_MS = 120_000;
@@ -92,7 +93,7 @@ export function outagesIn(env: object, provider: string): Outages {
 }
 
 /** What belt adds to the options of a driver whose regions can fail separately. */
-export type RegionFacts = {
+export type RegionFacts = RecordedMachines & {
   /** The regions in which the cluster has recorded or ordered a machine. */
   readonly recorded?: readonly string[] | undefined;
   readonly outages?: Outages | undefined;

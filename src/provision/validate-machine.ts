@@ -20,9 +20,9 @@ export function checkedDriver(driver: Driver): Driver {
     ...(driver.tag && { tag: driver.tag.bind(driver) }),
     types: (signal, regions) => driver.types(signal, regions),
     create: (order, signal) => checkedCreate(driver, order, signal),
-    list: async (cluster, signal, regions) => {
+    list: async (cluster, signal, scope) => {
       try {
-        return (await driver.list(cluster, signal, regions)).map(checkedMachine);
+        return (await driver.list(cluster, signal, scope)).map(checkedMachine);
       } catch (error) {
         if (error instanceof ListedInPart) throw new ListedInPart(error.machines.map(checkedMachine), error.regions);
         throw error;

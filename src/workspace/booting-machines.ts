@@ -2,10 +2,11 @@
 import type { Machine } from '../machines/machine.ts';
 import { awaitStatus } from '../provision/await-status.ts';
 import { isStillToCome } from '../provision/create-plan.ts';
-import { askClouds } from './inventory/clouds.ts';
+import { askClouds, withOnly } from './inventory/clouds.ts';
 import type { LockedCluster, Workspace, WorkspaceView } from './workspace.ts';
 import { mergeFleet } from '../planning/machines/fleet.ts';
 import { recordListed } from './inventory/store.ts';
+import { lookupOf } from '../provision/few-machines.ts';
 
 /** A cloud that is down must not delay work on the swarm by more than this, ms. */
 const LIST_MS = 5_000;
@@ -18,10 +19,15 @@ export async function awaitBooting(ws: WorkspaceView, open: LockedCluster, names
   const wanted = new Set(names);
   if (booting().length === 0) return;
   const isNeeded = booting().some(({ name }) => wanted.has(name));
-  const sweeps = await askClouds(ws, ws.cluster(store), { timeoutMs: isNeeded ? BOOT_MS : LIST_MS });
+  const recorded = Object.keys(store.state.machines).length;
+  const named = lookupOf(
+    store.state.machines,
+    booting().map(({ name }) => name),
+  );
+  const sweeps = await askClouds(ws, ws.cluster(store), { timeoutMs: isNeeded ? BOOT_MS : LIST_MS, named });
   if (sweeps === null) return;
 
-  const fleet = mergeFleet(store.state, sweeps);
+  const fleet = mergeFleet(named === undefined ? store.state : withOnly(store.state, named.names), sweeps);
   await recordListed(store, fleet.machines);
   const coming = new Set(
     [
@@ -34,7 +40,7 @@ export async function awaitBooting(ws: WorkspaceView, open: LockedCluster, names
     const driver = await ws.driver(name);
     const wait = { driver, tag, known, names: known.map((one) => one.name), timeoutMs: BOOT_MS, signal: ws.signal };
     const outcomes = await ws.during('wait_active', 'waiting for machines to start', known.length, (report) =>
-      awaitStatus({ ...wait, wanted: 'active', onSeen: (_seen, done, failed) => report({ done, failed }) }),
+      awaitStatus({ ...wait, recorded, wanted: 'active', onSeen: (_seen, done, failed) => report({ done, failed }) }),
     );
     await recordListed(
       store,

@@ -11,6 +11,7 @@ import { listClouds, currentFleet } from './inventory/clouds.ts';
 import { isSameMachine } from '../machines/identity.ts';
 import { refreshInventory } from './inventory/refresh.ts';
 import { listSome } from '../planning/volumes/messages.ts';
+import { lookupOf } from '../provision/few-machines.ts';
 
 export interface Selection {
   readonly machines: readonly MachineRecord[];
@@ -30,7 +31,7 @@ export async function selectMachines(
     const recorded = names.map((name) => known[name] as MachineRecord);
     return { machines: await asListed(ctx, await afterBoot(ctx, cluster, recorded)), absent: [] };
   }
-  const { machines, down } = await currentFleet(ctx, cluster);
+  const { machines, down } = await currentFleet(ctx, cluster, names);
   const byName = new Map(machines.map((machine) => [machine.name, { ...machine, tags: { ...machine.tags } }]));
   return {
     machines: names.flatMap((name) => byName.get(name) ?? []),
@@ -59,7 +60,7 @@ async function findNamed(
   if (known.length === names.length && known.every(({ driver }) => usesOwnServers(driver)))
     return { listed: known, unlisted: [] };
 
-  const { machines, doubles } = await currentFleet(ws, cluster);
+  const { machines, doubles } = await currentFleet(ws, cluster, names);
   const requested = new Set(names);
   const listed = [...machines, ...doubles].filter(({ name }) => requested.has(name));
   const keys = new Set(listed.map(machineKey));
@@ -95,7 +96,8 @@ async function afterBoot(
   machines: readonly MachineRecord[],
 ): Promise<readonly MachineRecord[]> {
   if (machines.every(({ status }) => status !== 'new')) return machines;
-  const listed = new Map((await currentFleet(ctx, cluster)).machines.map((one) => [machineKey(one), one]));
+  const names = machines.map(({ name }) => name);
+  const listed = new Map((await currentFleet(ctx, cluster, names)).machines.map((one) => [machineKey(one), one]));
   return machines.map((machine) => {
     const current = machine.status === 'new' ? listed.get(machineKey(machine)) : undefined;
     if (current === undefined || current.status === 'unknown' || !isSameMachine(current, machine)) return machine;
@@ -113,9 +115,17 @@ async function asListed(ctx: WorkspaceView, machines: readonly MachineRecord[]):
   });
 }
 
-/** The machines as the clouds list them. Waits longer for the managers only if a recorded machine has disappeared. */
-export async function listFleet(ws: WorkspaceView): Promise<MachineFleet> {
+/**
+ * The machines as the clouds list them. With `names`, the result may lack all others. Waits longer for the managers only
+ * if a recorded machine has disappeared.
+ */
+export async function listFleet(ws: WorkspaceView, names: readonly string[] | null = null): Promise<MachineFleet> {
   const cluster = ws.cluster();
+  if (names !== null && lookupOf(cluster.state.machines, names) !== undefined) {
+    const named = await currentFleet(ws, cluster, names);
+    if (named.missing.length === 0) return named;
+  }
+
   const sweeps = cluster.exists ? await listClouds(ws, cluster, ws.signal) : [];
   const fleet = mergeFleet(cluster.state, sweeps);
   if (fleet.missing.length === 0) return fleet;

@@ -85,7 +85,7 @@ export async function isolatedListers(ws: WorkspaceView, names: readonly string[
     await ws.driver(name).catch((error: unknown) => (isProviderError(error) ? null : Promise.reject(error)));
   return names.map((name) => ({
     name,
-    list: (tag, signal) =>
-      queryProvider(ws, name, async (limit) => (await ws.driver(name)).list(tag, limit), { signal }),
+    list: (tag, signal, scope) =>
+      queryProvider(ws, name, async (limit) => (await ws.driver(name)).list(tag, limit, scope), { signal }),
   }));
 }

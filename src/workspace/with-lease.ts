@@ -16,6 +16,8 @@ import { changeSharer } from './shared-state.ts';
 import { agentCache, hasSwarm, withSwarm } from './swarm-session.ts';
 import type { Workspace, WorkspaceView } from './workspace.ts';
 import { refreshInventory } from './inventory/refresh.ts';
+import type { InventoryNeed } from './inventory/needs.ts';
+import { isFew } from '../provision/few-machines.ts';
 
 /** How long a command for a stack waits for the lease, which another deployment may have, ms. */
 export const DEPLOYMENT_WAIT_MS = 300_000;
@@ -70,13 +72,21 @@ export async function withLease<T>(
       ws.choice.link?.forgetObservations();
       await onAcquired?.(held);
       if (isToken) return await action(held);
-      // The last holder may have been killed before it shared its machines, so only the clouds know them.
-      await refreshInventory(held, lease.previousFolder === folderId(ws) ? 'shared' : 'verified', { swarm });
+      await refreshInventory(held, inventoryAfter(ws, lease), { swarm });
       return await runAndShare(held, swarm, action);
     } finally {
       await lease.release();
     }
   });
+}
+
+/**
+ * Another folder may have been killed before it shared its machines, so that only the clouds know them. A small cluster
+ * is listed even if that folder has released the lease, because the list costs one request.
+ */
+function inventoryAfter(ws: WorkspaceView, { previousFolder, wasReleased }: Lease): InventoryNeed {
+  const isLarge = isFew(1, Object.keys(ws.cluster().state.machines).length);
+  return previousFolder === folderId(ws) || (wasReleased && isLarge) ? 'shared' : 'verified';
 }
 
 /** {@link withLease} with a connection to the swarm. */

@@ -453,7 +453,11 @@ export class Workspace {
     const outages = this.outages(name);
     if (!clusterExists(this.home, this.clusterName)) return { ...options, outages };
     const lost = this.choice.listsLost ? this.#lost().filter(({ state }) => state !== 'removed') : [];
-    return { ...withRecordedRegions(options, name, this.cluster().state, lost), outages };
+    const recordedMachines = (): Machine[] =>
+      clusterExists(this.home, this.clusterName)
+        ? Object.values(this.cluster().state.machines).filter(({ driver }) => driver === name)
+        : [];
+    return { ...withRecordedRegions(options, name, this.cluster().state, lost), outages, recordedMachines };
   }
 
   /** The recent failures of a provider and its regions. */

@@ -18,3 +18,13 @@ test.each([
   },
   120_000,
 );
+
+test('azure lists the group a constant number of times while it names the members of an order', async () => {
+  const machines = 2_000;
+  const { calls } = await atLimits('azure', machines);
+
+  // A sweep has a page for every 100 machines. The members start during the first, and get their names in the second.
+  const pages = machines / 100;
+  expect(callsOf(calls, 'LIST virtualMachines')).toBeLessThanOrEqual(3 * pages);
+  expect(callsOf(calls, 'LIST networkInterfaces')).toBeLessThanOrEqual(2 * pages);
+}, 120_000);

@@ -32,6 +32,8 @@ export interface RunningFake {
   readonly port: number;
   readonly faults: FaultPlan;
   readonly calls: Map<string, number>;
+  /** Each of these receives every reply of the service. */
+  readonly watchers: Set<(request: FakeRequest, reply: FakeReply) => void>;
   close(): Promise<void>;
 }
 
@@ -39,8 +41,9 @@ export interface RunningFake {
 export async function startFake(service: FakeService, tls?: { key: string; cert: string }): Promise<RunningFake> {
   const faults = new FaultPlan();
   const calls = new Map<string, number>();
+  const watchers: RunningFake['watchers'] = new Set();
   const onRequest = (req: IncomingMessage, res: ServerResponse): void => {
-    void serve(service, faults, calls, req, res);
+    void serve(service, { faults, calls, watchers }, req, res);
   };
   const server: Server = tls ? createTlsServer(tls, onRequest) : createServer(onRequest);
   server.keepAliveTimeout = 60_000;
@@ -51,6 +54,7 @@ export async function startFake(service: FakeService, tls?: { key: string; cert:
     port,
     faults,
     calls,
+    watchers,
     async close() {
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));
@@ -60,8 +64,7 @@ export async function startFake(service: FakeService, tls?: { key: string; cert:
 
 async function serve(
   service: FakeService,
-  faults: FaultPlan,
-  calls: Map<string, number>,
+  { faults, calls, watchers }: Pick<RunningFake, 'faults' | 'calls' | 'watchers'>,
   req: IncomingMessage,
   res: ServerResponse,
 ): Promise<void> {
@@ -88,6 +91,7 @@ async function serve(
   if (fault?.kind === 'answer')
     return answer(res, { status: fault.status, headers: fault.headers ?? {}, body: fault.body ?? '' });
   const reply = await handle(service, request);
+  for (const watch of watchers) watch(request, reply);
   if (fault?.kind === 'lost-reply') return void req.socket.destroy();
   if (fault?.kind === 'garbage')
     return answer(res, { status: 200, headers: { 'content-type': 'text/html' }, body: '<html>502 Bad Gateway</html>' });

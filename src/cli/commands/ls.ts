@@ -20,7 +20,9 @@ export const command = defineCommand({
   async run(ctx, args) {
     const cluster = ctx.cluster();
     const names = args.ranges.length === 0 ? null : ctx.names(args.ranges);
-    const { machines, missing, doubles, down } = await ctx.ui.progress('listing machines', null, () => listFleet(ctx));
+    const { machines, missing, doubles, down } = await ctx.ui.progress('listing machines', null, () =>
+      listFleet(ctx, names),
+    );
     if (names !== null) unknownMachines(cluster, names, machines);
     const shown = names === null ? machines : machines.filter(({ name }) => names.includes(name));
     await showMachines(ctx, shown, args);

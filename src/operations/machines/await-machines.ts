@@ -42,7 +42,7 @@ export function parseWait(text: string): WaitCondition {
 /** Lists the named machines from the clouds, or all if `names` is null. Throws `unknown_machine`. */
 export async function fetchMachines(ws: WorkspaceView, names: readonly string[] | null): Promise<Machine[]> {
   const cluster = ws.cluster();
-  const { machines } = await listFleet(ws);
+  const { machines } = await listFleet(ws, names);
   if (names !== null) unknownMachines(cluster, names, machines);
   return machines.filter((machine) => names === null || names.includes(machine.name));
 }
@@ -68,7 +68,7 @@ export async function awaitMachines(
   const pollUntilMet = async (report: Report): Promise<true> => {
     for (let poll = 0; ; poll += 1) {
       ws.signal.throwIfAborted();
-      const { machines: all, down } = await currentFleet(ws, ws.cluster());
+      const { machines: all, down } = await currentFleet(ws, ws.cluster(), names);
       const fatal = down.find(({ region, error }) => region === null && !error.retryable);
       if (fatal !== undefined) throw fatal.error;
       machines = all.filter((machine) => names === null || names.includes(machine.name));

@@ -6,7 +6,7 @@ import { requireMachines } from '../../workspace/machines.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { compressNames } from '../../range/compress.ts';
 import { isStillToCome } from '../../provision/create-plan.ts';
-import { refreshInventory } from '../../workspace/inventory/refresh.ts';
+import { refreshNamed } from '../../workspace/inventory/refresh.ts';
 
 export interface MachineAddress extends Pick<Machine, 'name' | 'publicIpv4' | 'privateIpv4'> {
   /** The requested address, or null if the cloud has not assigned one yet. */
@@ -19,7 +19,7 @@ export async function machineAddresses(
   names: readonly string[],
   isPrivate: boolean,
 ): Promise<MachineAddress[]> {
-  const { fleet } = await refreshInventory(ws, 'listed');
+  const fleet = await refreshNamed(ws, names);
   const addressOf = (machine: Parameters<typeof operatorAddress>[0]): string | null =>
     isPrivate ? machine.privateIpv4 : operatorAddress(machine);
   const known = await requireMachines(ws, ws.cluster(), names);

@@ -7,6 +7,7 @@ import { record } from '../../state/machine-records.ts';
 import { sweep } from '../../provision/fleet.ts';
 import { isDown, listedByName } from '../../planning/machines/fleet.ts';
 import type { LockedCluster, WorkspaceView } from '../../workspace/workspace.ts';
+import { lookupOf } from '../../provision/few-machines.ts';
 
 type Open = Pick<LockedCluster, 'store' | 'tag'>;
 
@@ -68,7 +69,7 @@ export async function refreshRecords(
 ): Promise<string[]> {
   const names = new Set(machines.map(({ name }) => name));
   const drivers = await ws.drivers(machines.map(({ driver }) => driver));
-  const sweeps = await sweep(drivers, tag, ws.signal);
+  const sweeps = await sweep(drivers, tag, ws.signal, lookupOf(store.state.machines, [...names]));
   const listed = listedByName(
     sweeps.flatMap((one) => one.machines),
     machines,

@@ -216,7 +216,7 @@ export async function requireReachable(
 ): Promise<void> {
   const [machine] = await requireMachines(ws, ws.cluster(open.store), [name]);
   const verb = rows.some((row) => row.name === name && row.role === 'manager') ? 'replace' : 'remove';
-  if ((await currentFleet(ws, ws.cluster(open.store))).missing.some((one) => one.name === name))
+  if ((await currentFleet(ws, ws.cluster(open.store), [name])).missing.some((one) => one.name === name))
     throw new BeltError('unreachable', `Machine ${name} no longer exists, so it cannot rejoin`, {
       machine: name,
       hint: { commands: [cmd`belt swarm ${verb} ${name}`], verbatim: true },

@@ -298,6 +298,7 @@ async function waitActive(
       tag,
       names,
       known: machines,
+      recorded: Object.keys(store.state.machines).length,
       wanted: 'active',
       timeoutMs,
       signal: ws.signal,

@@ -10,6 +10,7 @@ import { sweep } from '../../provision/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import { record } from '../../state/machine-records.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { lookupOf } from '../../provision/few-machines.ts';
 
 const rankOf = ({ createdAt, id }: Machine): string => `${createdAt ?? '~'} ${id}`;
 
@@ -34,7 +35,9 @@ export async function yieldToNamesakes(
   fresh: readonly Machine[],
 ): Promise<Machine[]> {
   if (fresh.length === 0 || !driver.abilities.destroys) return [];
-  const [listed] = await sweep([driver], tag, ws.signal);
+  const names = fresh.map(({ name }) => name);
+  const named = lookupOf(store.state.machines, names);
+  const [listed] = await sweep([driver], tag, ws.signal, named && { ...named, includesUnnamed: true });
   const older = olderNamesakes(fresh, listed?.machines ?? []);
   if (older.size === 0) return [];
 

@@ -54,7 +54,7 @@ export async function inspectHosts(
   const data = await readData(swarm, targets, workload, ws.signal);
   const unreachable = [...data].filter(([, { source }]) => source === 'unknown' || source === 'report');
   if (unreachable.length > 0) {
-    const { machines, missing } = await currentFleet(ws, cluster);
+    const { machines, missing } = await currentFleet(ws, cluster, names);
     const existing = new Set(machines.map(({ name }) => name));
     for (const { name } of missing) existing.delete(name);
     const installsEngines = (await engineSpec(ws)).kind === 'docker';

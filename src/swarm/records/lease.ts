@@ -76,6 +76,8 @@ export interface LeaseOptions {
 export class Lease {
   /** The previous holder's directory. Null if there was no holder. */
   readonly previousFolder: string | null;
+  /** Whether the previous holder has released the lease, and so was not killed. */
+  readonly wasReleased: boolean;
   readonly #swarm: RecordClient;
   readonly #reconnect: LeaseOptions['reconnect'];
   readonly #held: LeaseRecord;
@@ -90,11 +92,12 @@ export class Lease {
   constructor(
     swarm: RecordClient,
     held: LeaseRecord,
-    { folder }: Pick<LeaseRecord, 'folder'>,
+    { folder, free }: Partial<Pick<LeaseRecord, 'folder' | 'free'>>,
     revision: number,
     options: LeaseOptions,
   ) {
     this.previousFolder = folder ?? null;
+    this.wasReleased = free === true;
     this.#swarm = swarm;
     this.#reconnect = options.reconnect;
     this.#held = held;

@@ -2,7 +2,7 @@
 import { monotonicMs } from '../../concurrency/clock.ts';
 import { FIRST_GENERATION, generationOf } from '../../machines/generation.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { type Driver, ListedInPart } from '../../provision/driver.ts';
+import { type Driver, ListedInPart, type ListScope } from '../../provision/driver.ts';
 import type { GenerationContext } from './context.ts';
 
 export interface Listing {
@@ -30,29 +30,36 @@ export function listingsOf({ ports }: GenerationContext, clusterId: string): Map
 
 const isRecovered = (machine: Machine): boolean => generationOf(machine).number > FIRST_GENERATION.number;
 
-/** Wraps a driver's `list`. A successor in a region that does not answer stays known. */
+/** Wraps a driver's `list`. A successor that is outside the scope, or in a region that does not answer, stays known. */
 export function recordingList(ws: GenerationContext, driver: Driver): Driver['list'] {
-  return async (cluster, signal, regions) => {
+  return async (cluster, signal, scope) => {
     // A poll may leave out regions, so it proves nothing.
-    if (cluster.clusterId === null || regions !== undefined) return driver.list(cluster, signal, regions);
+    if (cluster.clusterId === null || scope?.regions !== undefined) return driver.list(cluster, signal, scope);
 
     const listings = listingsOf(ws, cluster.clusterId);
     const before = (): Listing => listings.get(driver.name) ?? NEVER_LISTED;
-    const record = (listed: readonly Machine[]): void => {
-      const now = monotonicMs();
-      listings.set(driver.name, { askedAt: now, answeredAt: now, machines: listed.filter(isRecovered) });
+    const record = (listed: readonly Machine[], down: ReadonlyMap<string, unknown> = new Map()): void => {
+      const kept = before().machines.filter((one) => down.has(one.region) || !isInScope(one, scope));
+      const machines = new Map([...kept, ...listed].filter(isRecovered).map((one) => [one.id, one]));
+      // A lookup by name may show a successor, but cannot rule one out.
+      const times = scope?.named === undefined ? { askedAt: monotonicMs(), answeredAt: monotonicMs() } : before();
+      listings.set(driver.name, { ...times, machines: [...machines.values()] });
     };
     try {
-      const machines = await driver.list(cluster, signal);
+      const machines = await driver.list(cluster, signal, scope);
       record(machines);
       return machines;
     } catch (error) {
-      if (error instanceof ListedInPart)
-        record([...error.machines, ...before().machines.filter(({ region }) => error.regions.has(region))]);
-      else listings.set(driver.name, { ...before(), askedAt: monotonicMs() });
+      if (error instanceof ListedInPart) record(error.machines, error.regions);
+      else if (scope?.named === undefined) listings.set(driver.name, { ...before(), askedAt: monotonicMs() });
       throw error;
     }
   };
+}
+
+function isInScope(machine: Machine, { named, successors }: ListScope = {}): boolean {
+  if (named !== undefined) return named.names.includes(machine.name);
+  return successors?.generations.every((known) => generationOf(machine).number > known) ?? true;
 }
 
 /** The machines of recoveries that this process has seen in the clouds' lists. */

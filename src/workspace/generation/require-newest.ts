@@ -4,10 +4,12 @@ import { eachOf } from '../../concurrency/fan-out.ts';
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { generationOf } from '../../machines/generation.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { ListedInPart } from '../../provision/driver.ts';
+import { ListedInPart, type ListScope } from '../../provision/driver.ts';
+import { isFew } from '../../provision/few-machines.ts';
 import { driversInPlay } from '../../provision/fleet.ts';
 import { compressNames } from '../../range/compress.ts';
 import { clusterExists } from '../../state/cluster.ts';
+import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { cloudWaitMs } from '../inventory/needs.ts';
 import type { GenerationContext } from './context.ts';
 import {
@@ -61,8 +63,20 @@ export async function refuseUnlessSuccessor(ws: GenerationContext): Promise<void
   refuseIfSuperseded(ws);
 }
 
+/** A large cluster is only searched for successors. The whole list of a small one costs no more. */
+function scopeOf(ws: GenerationContext): ListScope | undefined {
+  const { files, state } = ws.cluster();
+  const recorded = Object.values(state.machines);
+  if (!isFew(1, recorded.length)) return undefined;
+
+  const own = ownGeneration(ws).number;
+  const earlier = recorded.map((one) => generationOf(one).number).filter((number) => number < own);
+  const managers = agentCacheIn(files.folder).managers.flatMap(({ name }) => state.machines[name] ?? []);
+  return { successors: { generations: [...new Set([...earlier, own])], managers } };
+}
+
 async function list(ws: GenerationContext, driver: string, signal: AbortSignal): Promise<void> {
-  await (await ws.driver(driver)).list(ws.cluster().tag, signal).catch((error: unknown) => {
+  await (await ws.driver(driver)).list(ws.cluster().tag, signal, scopeOf(ws)).catch((error: unknown) => {
     if (!(error instanceof ListedInPart)) throw error;
   });
 }

@@ -10,8 +10,10 @@ import {
   type Outage,
   type Sweep,
 } from '../../planning/machines/fleet.ts';
-import type { Driver } from '../../provision/driver.ts';
-import { driversInPlay, sweep } from '../../provision/fleet.ts';
+import type { Driver, NamedMachines } from '../../provision/driver.ts';
+import { lookupOf } from '../../provision/few-machines.ts';
+import { driversInPlay, onlyNamed, sweep } from '../../provision/fleet.ts';
+import type { ClusterState } from '../../state/state.ts';
 import { readDeferred } from '../deferred-work.ts';
 import { isolatedListers } from '../provider-outage.ts';
 import type { ClusterView, WorkspaceView } from '../workspace.ts';
@@ -41,14 +43,15 @@ export async function listClouds(
   ws: WorkspaceView,
   cluster: ClusterView,
   signal: AbortSignal,
-  others?: readonly string[],
+  { drivers: others, named }: Pick<CloudQuestion, 'drivers' | 'named'> = {},
 ): Promise<Sweep[]> {
   const names = await driverNames(ws, cluster, others);
   const recent = ws.choice.leased === true ? undefined : ws.recent.get(ws, 'lists');
-  if (recent !== undefined && names.every((name) => recent.some(({ driver }) => driver === name))) return recent;
+  if (recent !== undefined && names.every((name) => recent.some(({ driver }) => driver === name)))
+    return named === undefined ? recent : onlyNamed(recent, named.names);
 
   const drivers = await (names.length > 1 ? isolatedListers(ws, names) : ws.drivers(names));
-  const sweeps = await sweep(drivers, cluster.tag, signal);
+  const sweeps = await sweep(drivers, cluster.tag, signal, named);
 
   for (const one of sweeps.flatMap(({ down }) => down))
     ws.tell(
@@ -59,14 +62,31 @@ export async function listClouds(
   return sweeps;
 }
 
-/** The live status of the inventory's machines, beside those that only a cloud knows. Changes no record. */
-export async function currentFleet(ws: WorkspaceView, cluster: ClusterView): Promise<MachineFleet> {
-  return mergeFleet(cluster.state, cluster.exists ? await listClouds(ws, cluster, ws.signal) : []);
+/**
+ * The live status of the inventory's machines, beside those that only a cloud knows. Changes no record. With `names`,
+ * the result may lack all other machines.
+ */
+export async function currentFleet(
+  ws: WorkspaceView,
+  cluster: ClusterView,
+  names?: readonly string[] | null,
+): Promise<MachineFleet> {
+  const named = names == null ? undefined : lookupOf(cluster.state.machines, names);
+  const sweeps = cluster.exists ? await listClouds(ws, cluster, ws.signal, { named }) : [];
+  return mergeFleet(named === undefined ? cluster.state : withOnly(cluster.state, named.names), sweeps);
+}
+
+/** The state without the records of other machines, which a lookup would otherwise report as missing. */
+export function withOnly(state: Readonly<ClusterState>, names: readonly string[]): ClusterState {
+  const records = names.flatMap((name) => state.machines[name] ?? []);
+  return { ...state, machines: Object.fromEntries(records.map((one) => [one.name, one])) };
 }
 
 interface CloudQuestion {
   readonly timeoutMs: number;
-  readonly drivers?: readonly string[];
+  readonly drivers?: readonly string[] | undefined;
+  /** Limits the lists to these machines. */
+  readonly named?: NamedMachines | undefined;
   /** Receives the reason why belt could not ask, for a command that cannot continue without the lists. */
   readonly onFailure?: (error: BeltError) => void;
 }
@@ -75,13 +95,13 @@ interface CloudQuestion {
 export async function askClouds(
   ws: WorkspaceView,
   cluster: ClusterView,
-  { timeoutMs, drivers, onFailure }: CloudQuestion,
+  { timeoutMs, drivers, named, onFailure }: CloudQuestion,
 ): Promise<Sweep[] | null> {
   if (ws.ports.env['BELT_NO_CLOUD'] || ws.choice.grant !== undefined) return null;
 
   const deadline = within(timeoutMs, ws.signal);
   try {
-    return await listClouds(ws, cluster, deadline, drivers);
+    return await listClouds(ws, cluster, deadline, { drivers, named });
   } catch (error) {
     if (ws.signal.aborted || !(isBeltError(error) || deadline.aborted)) throw error;
     if (deadline.aborted)

@@ -15,14 +15,15 @@
  * 4. The result is stored in the folder. If that is locked or read-only, it holds for the command.
  */
 import { type BeltError, failureIn, isSilence } from '../../errors.ts';
-import { mergeFleet } from '../../planning/machines/fleet.ts';
+import { type MachineFleet, mergeFleet } from '../../planning/machines/fleet.ts';
 import type { Reconciliation } from '../../planning/machines/inventory.ts';
+import { lookupOf } from '../../provision/few-machines.ts';
 import { compressNames } from '../../range/compress.ts';
 import { readInventoryFile, updateInventoryFile } from '../../state/inventory-file.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { type ClusterView, Workspace, type WorkspaceView } from '../workspace.ts';
-import { askClouds } from './clouds.ts';
+import { askClouds, withOnly } from './clouds.ts';
 import type { SharedRecords } from './managers.ts';
 import { cloudWaitMs, type Inventory, type InventoryNeed, type InventoryOptions, managerWait } from './needs.ts';
 import type { Answers } from './store.ts';
@@ -51,6 +52,20 @@ export async function refreshInventory(
   const writer =
     ws instanceof Workspace ? ws : new Workspace(ws.ports, ws.listener, ws.choice, ws.command, ws.consents);
   return new Refresh(writer, need, options).run();
+}
+
+/** Refreshes at least the machines with these names, and returns them as listed. Null if the clouds do not answer. */
+export async function refreshNamed(ws: Workspace, names: readonly string[]): Promise<MachineFleet | null> {
+  if (lookupOf(ws.cluster().state.machines, names) === undefined) return (await refreshInventory(ws, 'listed')).fleet;
+  await refreshInventory(ws, 'quick');
+
+  const before = ws.cluster();
+  const named = lookupOf(before.state.machines, names);
+  const clouds = await askClouds(ws, before, { timeoutMs: cloudWaitMs('listed', 0), named });
+  if (clouds === null) return null;
+
+  await (await import('./store.ts')).mergeAnswers(ws, before, { cluster: null, clouds, adopts: true });
+  return mergeFleet(withOnly(ws.cluster().state, names), clouds);
 }
 
 /** Ignores an unusable folder. The command reports that itself, after its usage errors, unless it needs no folder. */

@@ -56,6 +56,7 @@ export const azureBlock = ({ url }: { readonly url: string }, caFile: string) =>
   authority_host: url,
   ca_file: caFile,
 });
+const TAG_FILTER = /tagName eq '([^']+)'(?: and tagValue eq '([^']+)')?/;
 const VM = 'Microsoft.Compute/virtualMachines';
 const SET = 'Microsoft.Compute/virtualMachineScaleSets';
 const NIC = 'Microsoft.Network/networkInterfaces';
@@ -323,7 +324,7 @@ class AzureService implements FakeService {
   #group(request: FakeRequest, name: string | null): FakeReply {
     const groups = this.sub.groups;
     if (name === null) {
-      const filter = /tagName eq '([^']+)'(?: and tagValue eq '([^']+)')?/.exec(request.query.get('$filter') ?? '');
+      const filter = TAG_FILTER.exec(request.query.get('$filter') ?? '');
       const found = [...groups.values()].filter(
         (g) =>
           filter === null ||
@@ -353,15 +354,19 @@ class AzureService implements FakeService {
     if (/\/resources$/.test(request.path)) {
       const inside = [...this.sub.resources.values()].filter((one) => one.group.toLowerCase() === key);
       const only = /resourceType eq '([^']+)'/.exec(request.query.get('$filter') ?? '')?.[1];
+      const [, tag, value] = TAG_FILTER.exec(request.query.get('$filter') ?? '') ?? [];
+      const hasTag = (tags: Body = {}) => tag === undefined || (tag in tags && (value ?? tags[tag]) === tags[tag]);
       const readable = inside.filter(
-        ({ type }) => (only ?? type) === type && grants(this.settings.role, `${type}/read`),
+        ({ type, body }) =>
+          (only ?? type) === type && hasTag(body['tags']) && grants(this.settings.role, `${type}/read`),
       );
       return this.#page(request, this.#listed(readable), ({ id, name: called, type, body }) => ({
         id,
         name: called,
         type,
         location: body['location'],
-        tags: body['tags'],
+        // Azure omits the tags from a list that is filtered by one.
+        tags: tag === undefined ? body['tags'] : undefined,
       }));
     }
     if (request.method === 'DELETE') {

@@ -51,13 +51,14 @@ export class Contract {
 
   /**
    * Returns the published operation of a route. Throws when its ID or scopes differ from the fake's. Undefined
-   * if the document was reduced to a version of belt that had no load balancers or volumes.
+   * if the document was reduced to a version of belt that had no load balancers, volumes or list of tags.
    */
   operationOf(route: Route, method: string, path: string): Operation | undefined {
     const op = this.find(method, path);
     if (op === null && path.includes('load_balancer') && this.find('get', '/v2/load_balancers') === null)
       return undefined;
     if (path.startsWith('/v2/volumes') && this.find('get', '/v2/volumes') === null) return undefined;
+    if (op === null && route.id === 'tags_list') return undefined;
     // A few operations also list the aliases for full access, which no call requires.
     const scopes = op?.scopes.filter((scope) => !scope.startsWith('api:'));
     if (op?.id !== route.id || scopes.join() !== route.scopes.join())

@@ -40,6 +40,7 @@ export const ROUTES: readonly (readonly [call: string, id: string, ...scopes: st
   ['GET sizes', 'sizes_list', 'sizes:read', 'regions:read'],
   ['GET snapshots', 'snapshots_list', 'snapshot:read'],
   ['DELETE snapshots/*', 'snapshots_delete', 'image:delete', 'snapshot:delete'],
+  ['GET tags', 'tags_list', 'tag:read'],
   ['POST tags', 'tags_create', 'tag:create'],
   ['GET tags/*', 'tags_get', 'tag:read'],
   ['DELETE tags/*', 'tags_delete', 'tag:delete'],

@@ -372,6 +372,11 @@ class DigitalOceanService implements FakeService {
         );
         return [200, { firewall }];
       }
+      case 'tags_list':
+        return page(
+          'tags',
+          [...a.tags].map((name) => ({ name })),
+        );
       case 'tags_get':
       case 'tags_delete': {
         const name = decodeURIComponent(request.path.split('/')[3] as string);

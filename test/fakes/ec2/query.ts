@@ -12,13 +12,18 @@ export const tagSet = (tags: ReadonlyMap<string, string>): Xml => [...tags].map(
 
 /** The items that every filter of the call matches; `read` gives a field by EC2's name for it. */
 export function filtered<T>(items: readonly T[], p: Params, read: (item: T, name: string) => string | undefined): T[] {
+  const pattern = (v: string): RegExp =>
+    new RegExp(
+      `^${v
+        .replace(/[.+^${}()|[\]\\]/g, '\\$&')
+        .replaceAll('*', '.*')
+        .replaceAll('?', '.')}$`,
+    );
   const filters = listOf(p['Filter']).map((f) => ({
     name: textOf(f, 'Name') ?? '',
-    values: texts((f as Params)['Value']),
+    patterns: texts((f as Params)['Value']).map(pattern),
   }));
-  const pattern = (v: string): RegExp =>
-    new RegExp(`^${v.replace(/[.+^${}()|[\]\\]/g, '\\$&').replaceAll('*', '.*')}$`);
   return items.filter((item) =>
-    filters.every((f) => f.values.some((v) => pattern(v).test(read(item, f.name) ?? '\0'))),
+    filters.every(({ name, patterns }) => patterns.some((one) => one.test(read(item, name) ?? '\0'))),
   );
 }

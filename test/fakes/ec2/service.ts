@@ -237,6 +237,7 @@ const instanceField =
   (i: Instance, name: string): string | undefined => {
     if (name.startsWith('tag:')) return i.tags.get(name.slice(4));
     if (name === 'instance-state-name') return region.state(i);
+    if (name === 'instance-id') return i.id;
     if (name === 'client-token') return i.clientToken;
     if (name === 'instance.group-id') return i.groups[0];
     throw new Ec2Error('InvalidParameterValue', `The filter '${name}' is invalid`);

@@ -44,6 +44,15 @@ const ACTIONS = {
 const routeOf = ({ method, path }: Pick<FakeRequest, 'method' | 'path'>): string =>
   `${method} ${path.replace(/^\/v1/, '').replace(/\/\d+/, '/{id}')}`;
 
+/** `key`, `key=value`, `key in (a,b)`, or `key notin (a,b)`, which also matches a resource without the label. */
+function selectorTerm(term: string): (labels: Json) => boolean {
+  const [, label, operator, values] = /^(\S+) (in|notin) \((.*)\)$/.exec(term) ?? [];
+  if (label !== undefined) return (labels) => values.split(',').includes(labels[label]) === (operator === 'in');
+
+  const [key, value] = term.split(/==?/);
+  return (labels) => key in labels && (value === undefined || labels[key] === value);
+}
+
 function list(project: Project, kind: string, query: URLSearchParams, items?: Json[]): Json {
   const { soldOut, pageSizeMax } = project.settings;
   const catalog = {
@@ -51,12 +60,12 @@ function list(project: Project, kind: string, query: URLSearchParams, items?: Js
     server_types: () => serverTypes((type, location) => !soldOut.includes(`${type}@${location}`)),
     load_balancer_types: () => BALANCER_TYPES,
   }[kind];
-  const terms = (query.get('label_selector')?.split(',') ?? []).map((term) => term.split(/==?/));
+  const terms = (query.get('label_selector')?.match(/[^,(]+(\([^)]*\))?/g) ?? []).map(selectorTerm);
   const all = (items ?? catalog?.() ?? project.all(kind)).filter(
     (one) =>
       ['name', 'type', 'fingerprint', 'status', 'architecture'].every(
         (key) => !query.has(key) || query.get(key) === one[key],
-      ) && terms.every(([key, value]) => key in one.labels && (value === undefined || one.labels[key] === value)),
+      ) && terms.every((matches) => matches(one.labels)),
   );
   if (query.get('sort') === 'id:desc') all.reverse();
   const page = Number(query.get('page') ?? 1);

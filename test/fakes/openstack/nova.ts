@@ -49,6 +49,13 @@ export class FakeNova {
     if (sub === 'os-volume_attachments' && method === 'DELETE') return this.#region.dataVolumes.detach(server, path[3]);
     if (sub === 'os-volume_attachments')
       return this.#region.dataVolumes.attach(server, body['volumeAttachment'] as never);
+    if (method === 'GET' && sub === 'tags') return { status: 200, body: { tags: server.tags } };
+    if (method === 'DELETE' && sub === 'tags') {
+      const at = server.tags.indexOf(decodeURIComponent(path[3] ?? ''));
+      if (at < 0) throw new OpenStackApiError(404, 'itemNotFound', `Server ${id} has no tag '${path[3]}'`);
+      server.tags.splice(at, 1);
+      return { status: 204 };
+    }
     if (method === 'DELETE') return this.#delete(server);
     // belt only repeats a tag that the server has.
     if (method === 'PUT' && sub === 'tags') return { status: 204 };
@@ -180,11 +187,12 @@ export class FakeNova {
 
   #list(query: URLSearchParams): ApiResponse {
     const wanted = (query.get('tags') ?? '').split(',').filter((tag) => tag !== '');
+    const excluded = (query.get('not-tags-any') ?? '').split(',');
     const now = this.#region.clock();
     // Nova escapes regex alternation for MySQL compatibility.
     const name = new RegExp((query.get('name') ?? '').replaceAll('|', '\\|'));
     const all = [...this.#region.servers.values()]
-      .filter(({ listedMs }) => listedMs <= now)
+      .filter(({ listedMs, tags }) => listedMs <= now && !tags.some((tag) => excluded.includes(tag)))
       .filter((server) => name.test(server.name) && wanted.every((tag) => server.tags.includes(tag)));
     const { page, next } = this.#pager.page(all, query, this.#settings.pageSize, 'newest first');
     return { status: 200, body: { servers: page.map((server) => this.#listed(server)), ...linksOf('servers', next) } };
