@@ -1,12 +1,10 @@
 /** `belt backup` and its library functions, with real agents and a directory as the destination. */
-import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import * as belt from '../../src/library.ts';
 import { ownIdentities, recipientsOf } from '../../src/swarm/recovery/backup-keys.ts';
 import { CrashSite } from '../crash/crash.ts';
-import { BELT } from '../program.ts';
 
 describe('belt backup', { timeout: 300_000 }, () => {
   const [site, other] = [new CrashSite(), new CrashSite()];
@@ -104,13 +102,12 @@ describe('belt backup', { timeout: 300_000 }, () => {
     expect(readdirSync(stored('state'))).toHaveLength(2);
   });
 
-  test('the exported script restores an old backup with the current keys, and shuts the original out', async () => {
-    const script = (await site.done('backup script')).replaceAll(' latest ', ` ${first.id} `);
+  test('an empty directory restores an old backup with the current keys, and shuts the original out', async () => {
     await site.done('stop --yes --force mg0');
     const { steps } = await belt.previewBackupRestore(empty, { from, identity, create: true });
     expect(steps.map((step) => step.do)).toContain('restore');
     copyFileSync(identity, `${other.folder}/backup.key`);
-    execFileSync('sh', ['-c', `belt() { "${BELT}" "$@"; }\n${script}`], { cwd: other.folder, env: other.env });
+    await other.done(`backup restore ${first.id} --from ${from} --identity backup.key --create --yes`);
     expect(keysOf(other)).toEqual(keysOf(site));
     expect(await belt.createBackup(empty)).toMatchObject({ status: 'complete' });
     await other.done('rm --yes --force mg0');

@@ -146,7 +146,7 @@ test('writes and verifies a backup, and refuses to restore it over a running swa
   expect(backup).toMatchObject({ cluster: 'default', nodes: 4, status: 'complete', failure: null });
   expect(await belt.checkBackup(place)).toMatchObject({ takenAt: backup.takenAt, nodes: 4 });
   expect(await codeOf(belt.restoreBackup(confirmed, { id: 'latest', create: true }))).toBe('refused');
-  expect(await example('--yes')).toMatch(/^The swarm has a quorum/);
+  expect(await example('--yes')).toMatch(/^The cluster is healthy/);
 });
 
 test('rebuilds a swarm that has lost quorum', async () => {
@@ -166,7 +166,7 @@ test('the example restores the latest backup when no manager is left', async () 
   const request = { id: 'latest', create: true };
   expect(acts(await belt.previewBackupRestore(place, request))).toContain('restore');
   expect(await codeOf(belt.restoreBackup(place, request))).toBe('protected');
-  expect(await example('--yes')).toMatch(/^restore mg0: [\s\S]*Restored from the latest backup\.\n$/m);
+  expect(await example('--yes')).toMatch(/^restore [\s\S]*Recovered the cluster\.\n$/m);
   expect(await belt.restoreBackup(confirmed, request)).toMatchObject({ already: true, failure: null });
   expect((await worker()).labels).toEqual({ tier: 'web' });
 });

@@ -44,7 +44,9 @@ export async function runInstall(
 ): Promise<void> {
   const [settings, ws] = [readCheckSettings(args), onDeclared(ctx)];
   const request = { ...settings, heals: args.heal, env: args.env, secrets: await notifySecrets(ws) };
-  const managers = await (await installer()).installController(ws, request);
+  const lostSecrets = async () =>
+    (await import('../../operations/backup-schedules/resume-schedules.ts')).scheduleSecrets(ws);
+  const managers = await (await installer()).installController(ws, { ...request, lostSecrets });
   ctx.ui.report({ cluster: ws.clusterName, installed: true, managers }, (ui) =>
     ui.line(`Installed the controller on ${compressNames(managers)}`),
   );

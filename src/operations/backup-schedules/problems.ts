@@ -17,6 +17,10 @@ import { LOST_KEY, lostKeyProblems } from './lost-key.ts';
 import { readClusterRestore } from '../../workspace/unfinished-restore.ts';
 import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { readDataHistory } from '../../swarm/records/restores.ts';
+import { readPem } from '../../certs/authority.ts';
+import { BACKDATE_MS } from '../../certs/profiles.ts';
+import { readRoots } from '../../workspace/cluster-credentials.ts';
+import { readRetired } from '../backup-store/backup-trust.ts';
 
 export const readBackups = ({ swarm }: CheckContext): ReturnType<typeof requestVisibleBackups> =>
   requestVisibleBackups(swarm);
@@ -86,10 +90,25 @@ const undoneCheck: ProblemCheck = {
   },
 };
 
+/** A folder from such a backup cannot reach the nodes, and its restore brings the retired CA back. */
+const retiredCaCheck: ProblemCheck = {
+  scopes: ['backup/retired-ca'],
+  async run({ files, read }) {
+    const last = (await read(readBackups))?.lastComplete;
+    if (last == null) return { problems: [] };
+
+    const createdAt = Date.parse(readPem(readRoots(files)[0] ?? '').validFrom) + BACKDATE_MS;
+    if (last.takenAt >= Math.max(createdAt, ...readRetired(files).map(({ at }) => at))) return { problems: [] };
+    const message = `The latest complete backup (${last.id}) has a retired CA, so it cannot recreate a working folder`;
+    return { problems: [warning('backup/retired-ca', message, cmd`belt backup create`)] };
+  },
+};
+
 export const BACKUP_CHECKS: readonly ProblemCheck[] = [
   missingBackupCheck,
   staleBackupCheck,
   undoneCheck,
+  retiredCaCheck,
   { scopes: [LOST_KEY], run: async ({ ws }) => ({ problems: await lostKeyProblems(ws) }) },
   {
     scopes: [OLD_SCHEDULE],

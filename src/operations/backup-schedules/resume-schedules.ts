@@ -6,8 +6,8 @@ import { updateBackupState } from '../../swarm/backups/record.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { oldScheduleIn } from '../backup-store/cluster-setup.ts';
 import { noteOldSchedule } from '../backup-store/old-schedule.ts';
-import type { OpenDestination } from '../backup-store/destination.ts';
-import { entryFor, storeSecret } from './schedule.ts';
+import { type DestinationChoice, type OpenDestination, openDestination } from '../backup-store/destination.ts';
+import { entryFor, readBackupSchedule, storeSecret } from './schedule.ts';
 import type { RestoredCredentials } from '../declaration/resource-kind.ts';
 import type { SavedCluster } from '../declaration/resource-kind.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -17,6 +17,8 @@ import { sharedKey } from '../backup-store/backup-facts.ts';
 import { identitiesFor } from '../backup-store/backup-files.ts';
 import { keyLocation } from '../backup-store/key-folders.ts';
 import { clusterIdentity } from './cluster-key.ts';
+import { failureIn } from '../../errors.ts';
+import type { SecretChange } from '../controller/setup.ts';
 
 /** The folder of the cluster's backup key, if that has replaced the key of the restored backup. Otherwise null. */
 async function laterFolder(ws: Workspace, { destination }: SavedCluster): Promise<OpenDestination | null> {
@@ -50,6 +52,20 @@ export async function scheduleCredentials(ws: Workspace, saved: SavedCluster): P
   const target = saved.setup.controller === null ? null : await renewedTarget(ws, saved);
   const secrets = target === null ? [] : [storeSecret(target, saved.setup.schedule?.entry.instance_role)];
   return { secrets, labels: secrets.map(({ label }) => label) };
+}
+
+/** What a new controller requires to continue the schedule. Only warns if this computer cannot open its destination. */
+export async function scheduleSecrets(ws: Workspace, choice: DestinationChoice = {}): Promise<SecretChange[]> {
+  const entry = await readBackupSchedule(ws);
+  if (entry === null) return [];
+
+  try {
+    const destination = await openDestination(ws, { ...choice, ...entry, location: entry.to });
+    return [storeSecret(destination, entry.instance_role)];
+  } catch (error) {
+    ws.tell('controller_problem', `Failed to renew the controller's key to the backups: ${failureIn(error).message}`);
+    return [];
+  }
 }
 
 /** Stores the schedules that the cluster lacks. Returns warnings. */

@@ -1,4 +1,4 @@
-/** Generates a commented script that recovers a cluster after the loss of all its machines. Pure. */
+/** Generates a commented script that recovers a cluster after any loss. Pure. */
 import type { FullBackup } from '../../swarm/recovery/backup-archive.ts';
 import type { BackupNode } from '../../schemas/backup-state.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -21,7 +21,7 @@ export interface RecoveryScriptInput {
 // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
 const commentText = (text: string): string => text.replaceAll(/[\u0000-\u001f\u007f]+/g, ' ');
 
-/** An `sh` script of belt commands that restores the cluster from its newest backup. It contains no secrets. */
+/** An `sh` script around `belt recover`, which works in an empty directory. It contains no secrets. */
 export function recoveryScript({ backup, place, key, storeFlags }: RecoveryScriptInput): string {
   const { clusterName, takenAt } = backup.agents;
   const { compare } = new Intl.Collator('en', { numeric: true });
@@ -29,18 +29,10 @@ export function recoveryScript({ backup, place, key, storeFlags }: RecoveryScrip
   const cluster = commentText(clusterName);
   const drivers = [...new Set(nodes.flatMap(({ driver }) => driver ?? []))];
   const store = place.startsWith('s3://') ? ' (set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)' : '';
-  const backupArgs = '"$backup" --identity "$key"';
-  const from = ['latest --from', backupArgs, ...(storeFlags ?? []).map((word) => quoted(word))].join(' ');
-  const isFull = storeFlags !== undefined;
-  const restored = isFull
-    ? 'services, images, data, load balancers, the backup schedule and the controller'
-    : 'managers, workers, labels, services, networks, configs, secrets and the volumes that have a backup';
-  const remains = isFull
-    ? 'Groups stay paused until you run belt apply.'
-    : 'Scheduled backups stay off until you run belt backup schedule.';
+  const from = ['--from "$backup" --identity "$key"', ...(storeFlags ?? []).map((word) => quoted(word))].join(' ');
 
   return `#!/bin/sh
-# Recovers cluster ${cluster} after the loss of all its machines. Usage: sh recover.sh [BACKUP] [KEY]
+# Recovers cluster ${cluster} after any loss, and leaves a healthy one alone. Usage: sh recover.sh [BACKUP] [KEY]
 # Based on the backup of ${takenAt}. Regenerate this file when the nodes or the backup location change.
 #
 # Keep these outside the cluster:
@@ -48,23 +40,22 @@ export function recoveryScript({ backup, place, key, storeFlags }: RecoveryScrip
 # - the backup key, a copy of .belt/${cluster}/backup.key;
 # - the credentials for ${commentText(drivers.join(', '))}, set in the environment.
 # If a region is lost, set RELOCATE=LOST=REGION. If your own address has changed, set ALLOW_FROM=me.
-# Run the script in an empty directory or in the cluster's project. Every command is safe to rerun.
+# If your own servers are lost, set ONTO to the new ones, as in ONTO='root@a root@b'.
+# Run the script in an empty directory or in the cluster's project. It is safe to rerun.
 set -eu
 backup=\${1:-${quoted(place)}}
 key=\${2:-${quoted(key)}}
-
-# Check that the backup can be decrypted, and print its cluster and age.
-belt backup show ${from}
 
 # These machines are recreated if they no longer exist, with their names and private addresses:
 ${batches(nodes)
   .map(({ names, role, size, region }) => `#   ${commentText(`${compressNames(names)}: ${role}s, ${size}, ${region}`)}`)
   .join('\n')}
-# Then ${restored} are restored.
-belt backup restore ${from} --create --yes \\
-  \${RELOCATE:+--relocate "$RELOCATE" --allow-data-loss} \${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
+# belt rebuilds from a surviving manager. It only restores the state or the data that no machine has any more.
+set --
+for server in \${ONTO-}; do set -- "$@" --onto "$server"; done
+belt recover ${from} --allow-data-loss --yes "$@" \\
+  \${RELOCATE:+--relocate "$RELOCATE"} \${ALLOW_FROM:+--allow-from "$ALLOW_FROM"}
 
-# Check the result. ${remains}
 belt swarm status
 belt swarm nodes
 

@@ -47,6 +47,8 @@ export interface InstallRequest extends SetupChange {
   readonly purpose?: string | undefined;
   /** The operator has already agreed to what goes onto the managers. */
   readonly confirmed?: boolean | undefined;
+  /** Supplies the secrets that can be replaced if no manager has the installed ones. */
+  readonly lostSecrets?: () => Promise<readonly SecretChange[]>;
 }
 
 export const CLUSTER_KEYS = "The cluster's CA key, and its SSH key, which gives root access to every machine";
@@ -60,16 +62,15 @@ export function listCredentials(ws: Workspace, items: readonly string[]): void {
 }
 
 /** The installed setup. A reinstallation is the repair for a controller that no manager has, so that only warns. */
-async function setupToKeep(ws: Workspace): Promise<ControllerSetup> {
-  const installed = await readInstalled(ws).catch((error: unknown) => {
+async function setupToKeep(ws: Workspace, { lostSecrets }: InstallRequest): Promise<ControllerSetup> {
+  try {
+    const installed = await readInstalled(ws);
+    return installed === null ? DEFAULT_SETUP : setupIn(installed.secrets, installed.installation);
+  } catch (error) {
     if (!isBeltError(error, 'failed')) throw error;
-    ws.tell(
-      'controller_problem',
-      `${error.message}. Set its hook, variables, backup schedule and notifications again.`,
-    );
-    return null;
-  });
-  return installed === null ? DEFAULT_SETUP : setupIn(installed.secrets, installed.installation);
+    ws.tell('controller_problem', `${error.message}. Set its hook, variables and notifications again.`);
+    return { ...DEFAULT_SETUP, secrets: changedSecrets([], (await lostSecrets?.()) ?? []) };
+  }
 }
 
 /** Installs or replaces the controller, and returns the managers that run it. Throws `protected` if declined. */
@@ -93,7 +94,7 @@ export async function installController(ws: Workspace, request: InstallRequest):
     env: given,
     hook: request.hook ?? null,
   });
-  const setup = changedSetup(request.base ?? (await setupToKeep(ws)), request, collected);
+  const setup = changedSetup(request.base ?? (await setupToKeep(ws, request)), request, collected);
   const names = voters.map(({ name }) => name);
   await requireRoutes(ws, names);
   if (!request.confirmed)

@@ -3,7 +3,14 @@ import { chunk } from 'es-toolkit/array';
 
 import { currentTracer } from '../../concurrency/trace.ts';
 import type { Machine } from '../../machines/machine.ts';
-import { BeltError, CONNECT_FAILURE, isBeltError, isSlowResponse, UNVERIFIED_PEER } from '../../errors.ts';
+import {
+  BeltError,
+  CONNECT_FAILURE,
+  isBeltError,
+  isSlowResponse,
+  MANAGER_OF_OTHER_CA,
+  UNVERIFIED_PEER,
+} from '../../errors.ts';
 import { monotonicMs, realPace } from '../../concurrency/clock.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -352,7 +359,9 @@ export class Surveyor {
   /** Returns the cached managers, or else those that machines report. */
   #knownManagers(): Promise<readonly KnownManager[]> {
     const { managers } = this.#options.cache;
-    return managers.length > 0 ? Promise.resolve(managers) : this.#discoverManagers(SEARCH.machines);
+    return managers.length > 0
+      ? Promise.resolve(managers)
+      : this.#discoverManagers(SEARCH.machines, { refusesOtherCa: true });
   }
 
   /** Surveys other managers, in case another operator has replaced all known ones. Null if they have no quorum. */
@@ -372,13 +381,14 @@ export class Surveyor {
   }
 
   /** Returns the managers that the active machine or other machines report. Queries at most `max` machines. */
-  async #discoverManagers(max: number): Promise<readonly KnownManager[]> {
+  async #discoverManagers(max: number, { refusesOtherCa = false } = {}): Promise<readonly KnownManager[]> {
     const { machines, active, contacted } = this.#options;
     const { bootstrapped } = this.#options.cache;
     const candidates = this.followsManagers || bootstrapped.length === 0 ? contacted : bootstrapped;
     const names = [...new Set([...(active === null ? [] : [active]), ...candidates, ...bootstrapped])]
       .filter((name) => machines.has(name))
       .slice(0, max);
+    let otherCa: BeltError | undefined;
     for (const batch of chunk(names, SEARCH.concurrency)) {
       const outcomes = await runAll(batch, (name) => this.#node(name, 'node.cluster', { timeoutMs: HEALTH_MS }), {
         limit: SEARCH.concurrency,
@@ -397,7 +407,10 @@ export class Surveyor {
         }),
       );
       if (named.size > 0) return [...named.values()];
+      otherCa ??= outcomes.flatMap((one) => (!one.ok && one.error.reason === MANAGER_OF_OTHER_CA ? one.error : []))[0];
     }
+    // The cluster has a swarm, and this folder has missed a rotation. It must not plan to form another one.
+    if (refusesOtherCa && otherCa !== undefined) throw otherCa;
     return [];
   }
 }

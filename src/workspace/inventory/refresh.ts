@@ -15,6 +15,7 @@
  * 4. The result is stored in the folder. If that is locked or read-only, it holds for the command.
  */
 import { type BeltError, failureIn, isSilence } from '../../errors.ts';
+import { GENERATION_TAG } from '../../machines/generation.ts';
 import { type MachineFleet, mergeFleet } from '../../planning/machines/fleet.ts';
 import type { Reconciliation } from '../../planning/machines/inventory.ts';
 import { lookupOf } from '../../provision/few-machines.ts';
@@ -106,6 +107,7 @@ class Refresh {
     }
 
     if (await this.#findManagers({ isUnaware })) await this.#askManagers({ probes: false });
+    if (await this.#followSuccessor()) await this.#askManagers({ probes: false });
     if ((this.#result?.undecided.length ?? 0) > 0) await this.#askClouds({ adopts: false });
     return this.#finish();
   }
@@ -133,6 +135,15 @@ class Refresh {
 
     const { findManagers, sampleMachines } = await import('./search.ts');
     return findManagers(ws, samples ? await sampleMachines(ws) : names);
+  }
+
+  /** The known managers may not answer because a recovery has replaced them. */
+  async #followSuccessor(): Promise<boolean> {
+    if (this.#managers !== 'no answer' || typeof this.#clouds === 'string') return false;
+    if (!this.#clouds.some(({ machines }) => machines.some(({ tags }) => GENERATION_TAG in tags))) return false;
+
+    const { followSuccessor } = await import('../follow-successor.ts');
+    return followSuccessor(this.#ws, mergeFleet(this.#ws.cluster().state, this.#clouds));
   }
 
   async #askManagers({ probes }: { readonly probes: boolean }): Promise<void> {

@@ -5,6 +5,9 @@ import type { Workspace } from '../../../workspace/workspace.ts';
 import { withScratchFolder } from '../restore/cluster-from-backup.ts';
 import { restoreFolderFromBackup } from '../restore/restore-cluster.ts';
 import type { RecoverRequest } from './request.ts';
+import { CLUSTER_FILE } from '../../../state/find-home.ts';
+import { readFactsCache } from '../../../workspace/facts/cache.ts';
+import { writeLostFile } from '../../cluster-file/write-lost-file.ts';
 
 /** Recreates the folder if it is lost, which changes nothing in the cluster. Throws `usage` without a backup's key. */
 export async function requireFolder(ws: Workspace, { backups }: RecoverRequest): Promise<void> {
@@ -22,6 +25,13 @@ export async function requireFolder(ws: Workspace, { backups }: RecoverRequest):
       },
     });
   await restoreFolderFromBackup(ws, { ...backups, id: 'latest' });
+}
+
+/** Writes the cluster file of a declared cluster. A folder that has applied one keeps it elsewhere on purpose. */
+export async function recoverClusterFile(ws: Workspace): Promise<void> {
+  const { facts, applied } = readFactsCache(ws);
+  if (facts['cluster-file'] === undefined || applied['cluster-file'] !== undefined) return;
+  if (await writeLostFile(ws)) ws.tell('cluster_from_backup', `Wrote ${CLUSTER_FILE} from the cluster's declaration`);
 }
 
 /** A dry run recreates a lost folder in a temporary project. */

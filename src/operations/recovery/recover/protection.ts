@@ -35,6 +35,7 @@ import { type GroupRow, listGroups } from '../../groups/manage-groups.ts';
 import { CHECKS, findProblems } from '../../status/find-problems.ts';
 import { readFactsCache } from '../../../workspace/facts/cache.ts';
 import { readPendingNodes } from '../../../swarm/records/pending-nodes.ts';
+import { isControllerLost } from './lost-controller.ts';
 
 /** How long the controller may take to become active and report a check, beyond its interval, ms. */
 const CONTROLLER_MS = 60_000;
@@ -99,6 +100,7 @@ export async function readProtection(
   return {
     resumable,
     hasSchedule: state.schedule !== null,
+    lacksController: hasQuorum && (await isControllerLost(swarm)),
     backupFault: isUndone ? 'undone' : scheduleFault(state, state.now),
   };
 }

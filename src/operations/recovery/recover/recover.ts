@@ -29,7 +29,7 @@ import type { VolumeOutcome } from '../volume-outcome.ts';
 import { cancelUnneeded } from '../order-replacements.ts';
 import { noTargetError, unprotectedError, withFailures, withLosses } from './failures.ts';
 import { type ObservedRecovery, observeRecovery } from './observe-recovery.ts';
-import { previewFolder, requireFolder } from './own-folder.ts';
+import { previewFolder, recoverClusterFile, requireFolder } from './own-folder.ts';
 import { type PlanText, plannedSteps, type PresentedPlan, presentPlan } from './present-plan.ts';
 import { proposeRelocation } from './propose-targets.ts';
 import { type RecoverRequest, recoverCommand } from './request.ts';
@@ -329,6 +329,7 @@ async function repairCluster(
     if (given.relocate?.length) await cancelUnneeded(origin.with({}));
 
     await finishAdmissions(origin.with({}));
+    await recoverClusterFile(origin.with({}));
 
     const { services, failure, mayPass } = await verifyApplication(origin.with({}));
     if (failure === null) return { round, services };

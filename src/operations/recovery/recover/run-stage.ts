@@ -24,6 +24,7 @@ import { abandonMachines, restartHung } from './hung-machines.ts';
 import { backUp } from './protection.ts';
 import { resumeGroups } from '../../groups/manage-groups.ts';
 import { plannedIdOf } from '../../../planning/recovery/planned-backup.ts';
+import { reinstallController } from './lost-controller.ts';
 
 export interface StageResult {
   /** What did not succeed. The next observation shows whether it matters. */
@@ -123,6 +124,9 @@ export async function runStage(ws: Workspace, stage: Stage, context: StageContex
       return {};
     case 'resume':
       await resumeGroups(ws, stage.groups, 'the cluster has recovered');
+      return {};
+    case 'controller':
+      await reinstallController(ws, context.request.backups);
       return {};
     case 'backup':
       return { backupFailure: await backUp(ws, context.facts.protection) };

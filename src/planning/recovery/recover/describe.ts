@@ -140,6 +140,8 @@ export function stepsOfStage(
       return stepOn('stop', namesOf(stage.nodes), 'power off and give up the machines, and keep their disks');
     case 'resume':
       return stepOn('resume', stage.groups, 'resume healing');
+    case 'controller':
+      return stepOn('setup', [cluster], 'install the controller, which no manager has any more');
     case 'backup':
       return stepOn('copy', [cluster], 'back up the cluster');
     case 'engines':

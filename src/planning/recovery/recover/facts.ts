@@ -55,6 +55,8 @@ export interface Protection {
   /** The groups that an outage or a restore has paused, and that would change no machine if they were resumed. */
   readonly resumable: readonly string[];
   readonly hasSchedule: boolean;
+  /** The controller is installed, but the managers that had it are gone. */
+  readonly lacksController?: boolean;
   /** Why the last backup does not protect the cluster. Null if it does, or if no backups are expected. */
   readonly backupFault: 'none' | 'partial' | 'failing' | 'undone' | null;
 }

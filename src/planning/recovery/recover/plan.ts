@@ -41,6 +41,7 @@ export type Stage =
     }
   | { readonly kind: 'restore'; readonly rules: readonly string[]; readonly resume: readonly string[] | null }
   | { readonly kind: 'resume'; readonly groups: readonly string[] }
+  | { readonly kind: 'controller' }
   | { readonly kind: 'backup' };
 
 export type StageOf<Kind extends Stage['kind']> = Extract<Stage, { readonly kind: Kind }>;
@@ -64,6 +65,7 @@ export function subjectsOf(stage: Stage): string[] {
   switch (stage.kind) {
     case 'access':
     case 'restore':
+    case 'controller':
     case 'backup':
       return [stage.kind];
     case 'resume':
@@ -92,7 +94,7 @@ export function usesBackup(stage: Stage): boolean {
 }
 
 /** Whether the stage protects a cluster that already works. Such stages come last, and wait for the services. */
-export const isProtective = ({ kind }: Stage): boolean => kind === 'resume' || kind === 'backup';
+export const isProtective = ({ kind }: Stage): boolean => ['resume', 'controller', 'backup'].includes(kind);
 
 /** Whether the stage loses nothing, stops no task, and undoes no operator's decision. */
 export function isHarmless(stage: Stage): boolean {
@@ -312,6 +314,8 @@ function protectiveStages({ protection }: RecoveryFacts, earlier: readonly Stage
   const isOutdated = subjects.some((subject) => OUTDATES_BACKUP.some((kind) => subject.split(' ')[0] === kind));
 
   const stages: Stage[] = [{ kind: 'resume', groups: resumable }];
+  // A backup reads the controller's setup from the managers.
+  if (protection.lacksController) stages.push({ kind: 'controller' });
   if (backupFault !== null || (hasSchedule && isOutdated)) stages.push({ kind: 'backup' });
   return stages.filter((stage) => isUntried(stage, tried));
 }

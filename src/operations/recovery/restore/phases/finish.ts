@@ -1,10 +1,7 @@
 /** The phases after the swarm is back: the records, the resources, the controller, and the end of the restore. */
-import path from 'node:path';
-
 import { assert, failureIn } from '../../../../errors.ts';
-import { replaceFileSync } from '../../../../files/atomic-file.ts';
 import { STATE, stateMoment } from '../../../../planning/backups/history.ts';
-import { CLUSTER_FILE, clusterFileIn } from '../../../../state/find-home.ts';
+import { CLUSTER_FILE } from '../../../../state/find-home.ts';
 import { claimDestination } from '../../../../swarm/backups/ownership.ts';
 import { resultsOf, updateBackupState } from '../../../../swarm/backups/record.ts';
 import { readRestores, recordMarks } from '../../../../swarm/records/restores.ts';
@@ -13,8 +10,7 @@ import { withSwarm } from '../../../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../../../workspace/with-lease.ts';
 import { writeRestoreMarker } from '../../../backup-store/restore-marker.ts';
 import { shareDestination } from '../../../backup-schedules/write-destination.ts';
-import { describeCluster } from '../../../cluster-file/describe-cluster.ts';
-import { noteDescribedFile } from '../../../declaration/declared-facts.ts';
+import { writeLostFile } from '../../../cluster-file/write-lost-file.ts';
 import { declaredAddresses } from '../../../load-balancers/find-balancers.ts';
 import { reconnectFromClusterFile } from '../../../load-balancers/lifecycle.ts';
 import { restoreRecords } from '../../../resources/copied-records.ts';
@@ -87,12 +83,7 @@ export async function restoreController(restore: Restore): Promise<void> {
 }
 
 export async function writeLostClusterFile({ ws }: Restore): Promise<void> {
-  const project = path.dirname(ws.home.folder);
-  if (clusterFileIn(project) !== null) return;
-
-  replaceFileSync(path.join(project, CLUSTER_FILE), await describeCluster(ws));
-  noteDescribedFile(ws);
-  ws.tell('cluster_from_backup', `Wrote ${CLUSTER_FILE} from the backup`);
+  if (await writeLostFile(ws)) ws.tell('cluster_from_backup', `Wrote ${CLUSTER_FILE} from the backup`);
 }
 
 const volumesOf = ({ plan }: Restore): string[] => plan.copies.map(({ volume }) => volume);
