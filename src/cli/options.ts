@@ -117,7 +117,7 @@ export const CLUSTER_FILE_OPTIONS = {
   },
   ...DATA_LOSS,
   force: flag("Continue even if the only copy of a service's data is destroyed"),
-  revert: flag("Use the file's settings even if the cluster has replaced them since"),
+  revert: flag('Use the file even if it, or a setting in it, is an earlier version'),
 } as const;
 
 export const RELOCATE = {

@@ -1,7 +1,6 @@
 /** `belt plan` and `belt apply`. */
 import * as v from 'valibot';
 
-import { applyGroups } from '../operations/apply/apply-groups.ts';
 import { planGroups } from '../operations/apply/plan-groups.ts';
 import { checkServices } from '../operations/tasks/check-services.ts';
 import type { Step } from '../planning/steps/step.ts';
@@ -16,13 +15,15 @@ export interface PlanRequest {
   readonly file?: string;
   /** Override the data guard, even if the only copy of a volume is lost. */
   readonly force?: boolean;
-  /** Use the file's settings even if the cluster has replaced them since. */
+  /** Use the file even if it, or a setting in it, is an earlier version. */
   readonly revert?: boolean;
 }
 
 export interface ApplyRequest extends PlanRequest {
   /** Continue even if the firewall then blocks this computer. */
   readonly allowLockout?: boolean;
+  /** The `digest` of a reviewed plan. The call rejects with `refused` before any act that this plan did not have. */
+  readonly expect?: string;
   /** The limit for the whole call. Default: `1h`. */
   readonly timeout?: string;
   /** The limit for each drain. Default: `10m`. */
@@ -33,6 +34,8 @@ export interface ApplyRequest extends PlanRequest {
 
 export interface ClusterPlan {
   readonly cluster: string;
+  /** Identifies the file and its changes, for `expect`. A reader's plan has the same one as an operator's. */
+  readonly digest: string;
   readonly steps: readonly Step[];
   /** Differences that no step resolves, such as a paused group. `forMs` is null if an operator has to act. */
   readonly waits: readonly {
@@ -91,6 +94,7 @@ const PLAN = { file: v.optional(TEXT), force: FLAG, revert: FLAG };
 const APPLY = {
   ...PLAN,
   allowLockout: FLAG,
+  expect: v.optional(TEXT),
   timeout: v.optional(TEXT, '1h'),
   drainTimeout: v.optional(TEXT, '10m'),
   onPlan: v.optional(v.function()),
@@ -114,12 +118,13 @@ export const applyCluster: (place: Workplace, request?: ApplyRequest) => Promise
   'apply',
   [optionalRequest(APPLY)],
   async (ws, request) => {
-    const { file, force, revert, allowLockout, timeout, drainTimeout, onPlan } = request;
+    const { file, force, revert, allowLockout, expect, timeout, drainTimeout, onPlan } = request;
     const timeoutMs = parseDuration(timeout, 'timeout');
     const drainMs = parseDuration(drainTimeout, 'drain-timeout');
+    const { applyGroups } = await import('../operations/apply/apply-groups.ts');
     const plan = await applyGroups(
       ws.with({ revert, allowLockout }),
-      { file, force, timeoutMs, drainMs },
+      { file, force, expect, timeoutMs, drainMs },
       (planned) => void onPlan?.(planned),
     );
     return { ...plan, services: await checkServices(ws) };

@@ -1,5 +1,6 @@
 /** `belt apply` reconciles the cluster with its file. The group commands here edit the file first. */
 import { scaled, withoutGroups } from '../../config/cluster-file.ts';
+import { BeltError, cmd } from '../../errors.ts';
 import { applyGroups } from '../../operations/apply/apply-groups.ts';
 import type { Edit } from '../../operations/declaration/declared.ts';
 import { readSizes } from '../requests/group-sizes.ts';
@@ -10,7 +11,7 @@ import { keepHeapSmall } from '../../workspace/small-heap.ts';
 import { checkServices } from '../../operations/tasks/check-services.ts';
 import { defineCommand } from '../command.ts';
 import type { Context } from '../command-context.ts';
-import { DRY_RUN, CLUSTER_FILE_OPTIONS, LOCKOUT, textOr } from '../options.ts';
+import { DRY_RUN, CLUSTER_FILE_OPTIONS, LOCKOUT, text, textOr } from '../options.ts';
 import { showGroupsPlan } from '../views/groups.ts';
 import { showServicesAfterChange } from '../views/services.ts';
 
@@ -26,20 +27,28 @@ interface ApplyArgs {
   readonly file?: string | undefined;
   readonly force: boolean;
   readonly revert: boolean;
+  readonly expect?: string | undefined;
   readonly timeout: string;
   readonly 'drain-timeout': string;
 }
 
 /** Prints the plan, applies it after confirmation, and reports the result. */
 async function applyAndShow(ctx: Context, args: ApplyArgs, edit?: Edit, resumes: readonly string[] = []) {
-  const { file, force, revert } = args;
+  const { file, force, revert, expect } = args;
+  // A pipeline passes a missing variable as an empty value.
+  if (expect === '') throw new BeltError('usage', '--expect requires the digest of a plan', { hint: cmd`belt plan` });
+
   const timeoutMs = parseDuration(args.timeout, 'timeout');
   const drainMs = parseDuration(args['drain-timeout'], 'drain-timeout');
   // Planning comes before the first task that reveals the cluster's size.
   keepHeapSmall();
-  const plan = await applyGroups(ctx.with({ revert }), { file, force, timeoutMs, drainMs, edit, resumes }, (before) => {
-    if (ctx.choice.dryRun || (!ctx.ui.json && hasChanges(before))) showGroupsPlan(ctx, before);
-  });
+  const plan = await applyGroups(
+    ctx.with({ revert }),
+    { file, force, timeoutMs, drainMs, expect, edit, resumes },
+    (before) => {
+      if (ctx.choice.dryRun || (!ctx.ui.json && hasChanges(before))) showGroupsPlan(ctx, before);
+    },
+  );
   if (ctx.choice.dryRun) return;
   const services = await checkServices(ctx);
   ctx.ui.report({ ...plan, done: true, services }, (ui) => {
@@ -51,8 +60,8 @@ async function applyAndShow(ctx: Context, args: ApplyArgs, edit?: Edit, resumes:
 }
 
 export const command = defineCommand({
-  options: OPTIONS,
-  examples: ['belt apply', 'belt apply --yes --timeout 30m'],
+  options: { ...OPTIONS, expect: text('Digest of a reviewed plan. Exit with 5 instead of doing anything else') },
+  examples: ['belt apply', 'belt apply --yes --timeout 30m', 'belt apply --yes --expect "$digest"'],
   run: (ctx, args) => applyAndShow(ctx, args),
 });
 

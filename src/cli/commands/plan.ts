@@ -28,7 +28,7 @@ export const command = defineCommand({
     const plan = await ctx.ui.progress('planning changes', null, () =>
       planGroups(ctx.with({ revert: args.revert }), args.file, args.force),
     );
-    showGroupsPlan(ctx, plan);
+    showGroupsPlan(ctx, plan, { withDigest: true });
     return args['detailed-exitcode'] && hasDrift(plan) ? EXIT.drift : EXIT.done;
   },
 });

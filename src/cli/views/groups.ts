@@ -76,8 +76,8 @@ function priceNotes({ prices, unpriced }: GroupsPlan): string[] {
   ];
 }
 
-export function showGroupsPlan(ctx: Context, plan: GroupsPlan): void {
-  const { cluster, steps, waits, configuration, others, machines, leastMs } = plan;
+export function showGroupsPlan(ctx: Context, plan: GroupsPlan, { withDigest = ctx.choice.dryRun === true } = {}): void {
+  const { cluster, steps, waits, configuration, others } = plan;
   ctx.ui.report(plan, (ui) => {
     if (hasChanges(plan)) ui.text(`Plan for cluster ${cluster}`);
     for (const line of plan.groups.flatMap(groupLines)) ui.text(line);
@@ -94,17 +94,22 @@ export function showGroupsPlan(ctx: Context, plan: GroupsPlan): void {
     if (others.length > 0) ui.note(`Ignoring machines that belong to no group: ${compressNames(others)}`);
     if (plan.providers.length > 0) ui.text(quorumLine(plan));
     for (const note of priceNotes(plan)) ui.text(note);
-    if (!hasChanges(plan))
-      return ui.text(
-        waits.length === 0
-          ? `Cluster ${cluster} matches the cluster file`
-          : `Cluster ${cluster} differs from the cluster file, but no change is possible now`,
-      );
-    const parts = [
-      `${machines.before} → ${machines.after} machines`,
-      ...priceParts(plan),
-      formatMinDuration(leastMs === null ? null : { leastMs, calls: 0 }),
-    ];
-    ui.text(parts.filter((part) => part !== null).join(', '));
+    ui.text(summaryLine(plan));
+    if (withDigest && hasChanges(plan)) ui.line(`Digest: ${plan.digest}`);
   });
+}
+
+function summaryLine(plan: GroupsPlan): string {
+  const { cluster, waits, machines, leastMs } = plan;
+  if (!hasChanges(plan))
+    return waits.length === 0
+      ? `Cluster ${cluster} matches the cluster file`
+      : `Cluster ${cluster} differs from the cluster file, but no change is possible now`;
+
+  const parts = [
+    `${machines.before} → ${machines.after} machines`,
+    ...priceParts(plan),
+    formatMinDuration(leastMs === null ? null : { leastMs, calls: 0 }),
+  ];
+  return parts.filter((part) => part !== null).join(', ');
 }

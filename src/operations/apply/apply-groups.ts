@@ -53,6 +53,10 @@ import { affectsRules } from '../declaration/config-follow-up.ts';
 import { pendingError } from '../groups/pending.ts';
 import { isMigration, joinersIn, migrateToMesh, planMeshMigration } from '../upgrade/secure-network.ts';
 import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
+import type { RoundOptions } from '../groups/run-round.ts';
+import { requireExpected } from './plan-digest.ts';
+import { requireKeys } from './require-keys.ts';
+import { isSameValue } from '../../planning/facts/fact.ts';
 
 /** What `apply` reads between taking the lease and its first round. */
 const LEASED_READS: readonly EarlyRead[] = [
@@ -74,6 +78,8 @@ export interface ApplyOptions {
   readonly drainMs: number;
   /** Accept the loss of unreplicated data. */
   readonly force: boolean;
+  /** The digest of the reviewed plan. */
+  readonly expect?: string | undefined;
   /** An edit to make to the cluster file first. */
   readonly edit?: Edit | undefined;
   /** Checks the plan, and adds the caller's own steps to what is shown and confirmed. */
@@ -113,7 +119,12 @@ async function planApply(
   const plan = request.extend?.(own) ?? own;
   const terms = termsOf(plan, ctx);
   show(plan, terms);
+  if (ctx.outdated !== undefined && replacesDeclaration(ctx, plan)) throw ctx.outdated;
+  if (request.expect !== undefined) requireExpected(request.expect, plan.digest, { hasChanges: hasChanges(plan) });
   if (ws.choice.dryRun) return { ctx, plan, runs: [], question: null, acts: [] };
+
+  const runs = kindRuns(kinds, hasChanges(plan));
+  await requireKeys(ctx.ws, plan.steps, runs);
 
   const trust = quoteCommand([
     'belt',
@@ -123,7 +134,6 @@ async function planApply(
     ...(request.file ? ['--file', request.file] : []),
   ]);
   await requireApproval(ctx.ws, ctx.claims ?? [], trust);
-  const runs = kindRuns(kinds, hasChanges(plan));
   for (const { check, input } of runs) await check?.(input);
   if (!hasChanges(plan)) return { ctx, plan, runs, question: null, acts: [] };
 
@@ -136,6 +146,10 @@ async function planApply(
   const message = `Apply these changes to cluster ${plan.cluster}?`;
   return { ctx, plan, runs, acts, terms, question: { code: 'apply', message, default: false } };
 }
+
+/** An earlier file may declare the same as the applied one, such as the original of a file that a recovery wrote. */
+const replacesDeclaration = ({ declared, groupState }: GroupContext, plan: GroupsPlan): boolean =>
+  hasChanges(plan) || !isSameValue(declared.groups, groupState.current.groups);
 
 const termsOf = ({ cluster, steps, configuration, resources }: GroupsPlan, { recreated = [] }: GroupContext): string =>
   JSON.stringify([
@@ -197,7 +211,8 @@ export async function applyGroups(
       former: everDeclared(stored),
     });
   };
-  await reconcile(withOwnLogins(ctx, plan), request, runs, storeDeclaration);
+  const expected = request.expect === undefined ? undefined : plan.steps;
+  await reconcile(withOwnLogins(ctx, plan), { ...request, expected }, runs, storeDeclaration);
 
   for (const { finish, input } of runs) await finish?.(input);
   await warnWithoutAutoscaler(ctx);
@@ -237,7 +252,7 @@ function withOwnLogins(ctx: GroupContext, { steps }: GroupsPlan): GroupContext {
 /** The callback updates the declaration in the group state. */
 async function reconcile(
   context: GroupContext,
-  request: ApplyOptions,
+  request: ApplyOptions & Pick<RoundOptions, 'expected'>,
   runs: readonly KindRun[],
   storeDeclaration: () => void,
 ): Promise<void> {
@@ -249,7 +264,8 @@ async function reconcile(
   const ctx = { ...context, ws };
   // Hooks run before each bootstrap and may run belt, which requires the lock that the pipeline holds.
   await using pipeline = hasHooks(home) ? undefined : new EarlyBootstraps(ctx);
-  const options = { action: 'apply', drainMs: request.drainMs, force: request.force, pipeline } as const;
+  const { drainMs, force, expected } = request;
+  const options = { action: 'apply', drainMs, force, pipeline, expected } as const;
   // Until the swarm exists, only a lock on this computer is available.
   if (!(await hasSwarm(ctx.ws))) {
     storeDeclaration();

@@ -36,12 +36,16 @@ import { type GroupSpec, groupSpecs } from './plan-specs.ts';
 import { explainPlacement } from '../../planning/topology/explain.ts';
 import { listClusters } from '../../state/find-home.ts';
 import { joinersIn, planMeshMigration, warnOfMigration } from '../upgrade/secure-network.ts';
+import { actsOfRounds } from '../groups/round-consent.ts';
+import { planDigest } from './plan-digest.ts';
 
 export interface GroupsPlan extends PlanPrices {
   readonly cluster: string;
+  /** Identifies the file and its changes for `--expect` (plan-digest.ts). */
+  readonly digest: string;
   readonly groups: readonly GroupSpec[];
   readonly steps: readonly Step[];
-  /** What remains after the steps: paused groups, limits, and unhealthy machines that are not replaced yet. */
+  /** What the steps wait for, and what remains after them, such as paused groups and limits. */
   readonly waits: readonly Wait[];
   /** The configuration keys that change. `next` is the command that applies a change to existing machines. */
   readonly configuration: readonly (ConfigChange & { readonly next: string | null })[];
@@ -71,15 +75,16 @@ export async function planGroups(ws: Workspace, file?: string, force = false): P
 /** Plans from a state that was just observed. */
 export async function planObserved(
   ctx: GroupContext,
-  { observed, surplus }: Pick<Observation, 'observed' | 'surplus'>,
+  observation: Observation,
   force: boolean,
   kinds: readonly KindPlan[] = [],
 ): Promise<GroupsPlan> {
+  const { observed, surplus } = observation;
   const { ws, desired, groupState } = await withSizes(ctx, observed);
   const rules = { now: groupState.now(ws.ports), attended: true, force, allowDataLoss: ws.choice.allowDataLoss };
   const { history } = groupState.current;
   const planned = await withDataProtection(ws, observed, { ...desired, history }, (state) =>
-    forecast(desired, state, history, rules),
+    forecast(desired, state, history, rules, { throughWaits: true }),
   );
   const { steps, waits, observed: after } = planned;
   const duplicates = surplus.map(({ name }) => name);
@@ -109,15 +114,17 @@ export async function planObserved(
     ),
     after: [...after.members.values()].filter(isOwned),
   };
+  const all = [
+    ...(migration?.steps ?? []),
+    ...hostSteps(ctx, steps, after),
+    ...steps.map((step) => describeRelease(ws, step)),
+    ...dropped.steps,
+  ];
   return {
     cluster: ws.clusterName,
+    digest: planDigest(ctx, { steps: all, acts: actsOfRounds(steps, observation, surplus), kinds }),
     groups: groupSpecs(ctx, steps),
-    steps: [
-      ...(migration?.steps ?? []),
-      ...hostSteps(ctx, steps, after),
-      ...steps.map((step) => describeRelease(ws, step)),
-      ...dropped.steps,
-    ],
+    steps: all,
     waits: [...waits, ...kinds.flatMap((kind) => kind.waits ?? [])],
     configuration: [
       ...changes.map((change) => ({

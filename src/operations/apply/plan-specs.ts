@@ -5,6 +5,7 @@ import type { GroupEntry } from '../../planning/groups/specification.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import type { GroupContext } from '../groups/context.ts';
 import { orderable } from '../groups/offers.ts';
+import { withHiddenSetup } from '../../planning/groups/hidden-setup.ts';
 
 export interface GroupSpec {
   readonly name: string;
@@ -22,8 +23,12 @@ export interface GroupSpec {
 
 const VALUE_KEYS = ['count', 'topology', 'names', 'labels', ...MACHINE_SETTINGS] as const;
 
-function changesOf(before: GroupEntry | undefined, after: GroupEntry): GroupSpec['changes'] {
-  if (before === undefined) return [];
+function changesOf(applied: GroupEntry | undefined, declared: GroupEntry): GroupSpec['changes'] {
+  if (applied === undefined) return [];
+
+  // A reader only gets the digests of the applied files and scripts.
+  const before = withHiddenSetup(applied);
+  const after = withHiddenSetup(declared);
   const differs = (key: keyof GroupEntry): boolean => JSON.stringify(before[key]) !== JSON.stringify(after[key]);
   return [
     ...VALUE_KEYS.filter(differs).map((key) => ({ key, was: before[key] ?? null, becomes: after[key] ?? null })),

@@ -1,4 +1,5 @@
 /** Plans and applies the key `backup` of a cluster file. */
+import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 
 import { requireClearInterval, endBackupSchedule, setBackupSchedule } from './schedule.ts';
@@ -11,6 +12,7 @@ import { withSwarm, hasSwarm } from '../../workspace/swarm-session.ts';
 import { readBackupState } from '../../swarm/backups/record.ts';
 import { storeAccess } from '../backup-store/store-access.ts';
 import { warnOfDuration } from '../../workspace/duration.ts';
+import { otherKeyError, readClusterKey } from './cluster-key.ts';
 
 /** What a cluster file changes, as one line of its plan. A file without the key keeps the schedule. */
 export async function declaredScheduleChange(
@@ -34,9 +36,15 @@ export async function declaredScheduleChange(
 /** Waits only long enough to notice a store that the managers cannot reach, ms. */
 const APPLY_WAIT_MS = 60_000;
 
-/** Reports missing credentials before any machine is created. */
+/** Reports missing credentials, and a missing backup key, before any machine is created. */
 export async function requireStoreAccess({ ws, sections: { backup }, changes }: ApplyInput): Promise<void> {
-  if (changes.own && typeof backup === 'object') await storeAccess(ws, backup.to, backup);
+  if (!changes.own || typeof backup !== 'object') return;
+
+  await storeAccess(ws, backup.to, backup);
+  if (!clusterExists(ws.home, ws.clusterName) || !(await hasSwarm(ws))) return;
+  const { backupKey } = ws.cluster().files;
+  const hasOwnKey = existsSync(backupKey) || (backup.recipients ?? []).length > 0;
+  if (!hasOwnKey && (await readClusterKey(ws)).exists) throw otherKeyError(ws, backupKey);
 }
 
 export async function applyDeclaredSchedule({ ws, sections: { backup }, changes }: ApplyInput): Promise<void> {

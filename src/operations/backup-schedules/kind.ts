@@ -27,6 +27,7 @@ export const backupSchedules: ResourceKind = {
     configuration: await (await declared()).declaredScheduleChange(ws, sections.backup),
   }),
   apply: {
+    usesKeys: true,
     check: async (input) => (await declared()).requireStoreAccess(input),
     finish: async (input) => (await declared()).applyDeclaredSchedule(input),
   },

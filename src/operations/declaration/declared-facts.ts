@@ -1,7 +1,8 @@
 /** Keeps an old cluster file from undoing the changes that were made since it was written. */
 import * as v from 'valibot';
 
-import type { ConfigChange } from '../../config/cluster-file.ts';
+import type { ConfigChange, Declaration } from '../../config/cluster-file.ts';
+import { BeltError, cmd } from '../../errors.ts';
 import { dottedKey } from '../../config/settings.ts';
 import { requireUsablePatterns } from '../../config/trust-patterns.ts';
 import { authorOf, type FactValues, isSameValue, valueDigest } from '../../planning/facts/fact.ts';
@@ -18,6 +19,8 @@ interface CurrentDeclaration extends Pick<Declared, 'config' | 'sections'> {
   readonly limits: Limits;
   /** What `apply` records about the file. */
   readonly facts: FactValues;
+  /** Why the file must not be applied. */
+  readonly outdated: BeltError | undefined;
 }
 
 function warnOfKept(ws: WorkspaceView, key: string, advice: string): void {
@@ -40,23 +43,33 @@ function unlessOutdated<T>(declared: Declared, key: string, value: T): T | undef
   return undefined;
 }
 
-/** Groups and load balancers always follow the file, so the operator learns whose declaration the plan replaces. */
-function warnOfOtherFile(ws: WorkspaceView, digest: string): void {
+/**
+ * Groups and load balancers always follow the file, so the operator learns whose declaration the plan replaces. Returns
+ * the refusal of an earlier version. An operator who returns to one in the folder that applied the last is not outdated.
+ */
+function checkVersion({ ws, unedited, ...declared }: Declared): BeltError | undefined {
   const { facts, applied, operator } = readFactsCache(ws);
   const last = facts['cluster-file'];
-  if (last === undefined || last.value === digest) return;
+  // An edit is deliberate, even if its result equals an earlier version.
+  const digest = digestOf(unedited ?? declared);
+  if (last === undefined || last.value === digest || last.value === digestOf(declared)) return undefined;
 
   const isEarlier = last.former.includes(valueDigest(digest));
   const isOwn = applied['cluster-file'] === valueDigest(last.value);
-  if (isOwn && (!isEarlier || last.by === operator)) return;
+  if (isOwn && (!isEarlier || last.by === operator)) return undefined;
   const detail = isEarlier ? ' This file is an earlier version.' : '';
   ws.tell('setting_replaced', `A different cluster file was last applied by ${authorOf(last)}.${detail}`);
+  if (!isEarlier || ws.choice.revert === true) return undefined;
+
+  return new BeltError('refused', 'The cluster file is an earlier version of the applied one. Nothing was changed.', {
+    hint: { commands: [cmd`belt plan`], text: 'Get the current file. To return to this version, pass --revert.' },
+  });
 }
 
-const valuesOf = ({ config }: Declared): Record<string, unknown> =>
+const valuesOf = ({ config }: Declaration): Record<string, unknown> =>
   Object.fromEntries(config.map((entry) => [dottedKey(entry), entry.value]));
 
-const digestOf = (declared: Declared): string =>
+const digestOf = (declared: Declaration): string =>
   valueDigest([declared.groups, declared.sections, declared.limits, valuesOf(declared)]);
 
 /** For an edit that belt makes in both the file and the cluster. If `before` was the applied file, `after` is now. */
@@ -78,7 +91,7 @@ export async function currentDeclaration(declared: Declared, stored: Limits): Pr
   const values = valuesOf(declared);
   requireUsablePatterns(values['trust'], declared.placeOf('trust'));
   const digest = digestOf(declared);
-  warnOfOtherFile(ws, digest);
+  const refusal = checkVersion(declared);
 
   const { facts: layer } = await ws.settings();
   const outdated = Object.keys(values).filter((key) => layer?.isOutdated(key, values[key]));
@@ -94,6 +107,7 @@ export async function currentDeclaration(declared: Declared, stored: Limits): Pr
     limits: limits ?? kept,
     sections: Object.fromEntries(SECTION_KEYS.map((key) => [key, unlessOutdated(declared, key, sections[key])])),
     facts: { 'cluster-file': digest, ...(limits && { limits }) },
+    outdated: refusal,
   };
 }
 

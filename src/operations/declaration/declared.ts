@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { clusterFileIn, misnamedFiles } from '../../state/find-home.ts';
 import { CLUSTER_FILE, needOwnHome } from '../../state/home.ts';
 import { clusterNamedIn, configOf, type Declaration, placeOfKey, readClusterFile } from '../../config/cluster-file.ts';
@@ -24,6 +24,8 @@ export interface Declared extends Declaration {
   readonly path: string;
   /** The edited file, or null if it is unchanged. */
   readonly edited: { readonly path: string; readonly before: string; readonly content: string } | null;
+  /** The declaration before the edit. Null if the file is unchanged, or was invalid. */
+  readonly unedited: Declaration | null;
   /** Returns the line and column of a key, such as `groups.web.size`. */
   readonly placeOf: (key: string) => string;
 }
@@ -87,6 +89,7 @@ export async function readDeclared(
   });
   reportSelection(ws, cluster, fileArg);
   const edited = file.content === read.content ? null : { path: found, before: read.content, content: file.content };
+  const unedited = edited === null ? null : await readIfValid(ws, read);
   const choice = { ...ws.choice, cluster: cluster ?? ws.clusterName, declared: configOf(file) };
   const implied = { driver: impliedDriver(ws, declaration.groups) };
   const scoped = await withGroupDrivers(
@@ -94,7 +97,23 @@ export async function readDeclared(
     declaration.groups,
   );
   reportGroupImages(scoped, declaration.groups, file.name);
-  return { ...declaration, ws: scoped, path: found, edited, placeOf: (key) => placeOfKey(file, key.split('.')) };
+  return {
+    ...declaration,
+    ws: scoped,
+    path: found,
+    edited,
+    unedited,
+    placeOf: (key) => placeOfKey(file, key.split('.')),
+  };
+}
+
+async function readIfValid(ws: Workspace, file: Parameters<typeof readClusterFile>[0]): Promise<Declaration | null> {
+  try {
+    return readClusterFile(file, await ws.blocks());
+  } catch (error) {
+    failureIn(error);
+    return null;
+  }
 }
 
 /** A file that omits `store` keeps the one that the folder knows. */

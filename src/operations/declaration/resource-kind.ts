@@ -99,6 +99,8 @@ export interface KindPlan {
   readonly changes: readonly ResourceChange[];
   /** Changes that are shown as settings, with their old and new values. */
   readonly configuration?: readonly ConfigChange[];
+  /** What the plan's digest covers instead of `changes`, if those depend on the keys or the folder of who plans. */
+  readonly terms?: readonly string[];
   /** The differences that `belt apply` cannot remove. */
   readonly waits?: readonly Wait[];
   /** The hourly price of all resources of the kind. */
@@ -116,6 +118,8 @@ export interface ApplyInput extends KindInput {
 
 /** The phases of `belt apply`, in order. Each must be idempotent. */
 export interface KindApply {
+  /** A change of this kind requires the CA key and the SSH key, as the controller's installation does. */
+  readonly usesKeys?: true;
   /** Refuses before the confirmation. The cluster may not exist yet. */
   readonly check?: (input: ApplyInput) => Promise<void>;
   /** Runs when the cluster's folder exists, before any machine changes. */

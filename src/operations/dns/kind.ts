@@ -16,6 +16,7 @@ export const dnsRecords: ResourceKind = {
   plan: async (input) =>
     input.sections.dns === undefined ? { changes: [] } : (await lifecycle()).planDnsSection(input),
   apply: {
+    usesKeys: true,
     check: async (input) => (input.changes.own ? (await lifecycle()).checkDnsSection(input) : undefined),
     finish: async (input) => (input.changes.own ? (await lifecycle()).applyDnsSection(input) : undefined),
   },

@@ -55,6 +55,8 @@ export interface GroupContext {
   readonly file?: string;
   /** What `apply` records about the file. */
   readonly facts?: FactValues;
+  /** The refusal of a file that is an earlier version. It can still be planned. */
+  readonly outdated?: BeltError | undefined;
   /** Keys that the file sets in the cluster's configuration. */
   readonly config: readonly ConfigValue[];
   /** The cluster file as this command edited it. It is not written yet. */
@@ -88,6 +90,7 @@ export async function openFileContext(declared: Declared, conflicts: readonly Co
     sections: current.sections,
     file: declared.path,
     facts: current.facts,
+    outdated: current.outdated,
     config: [...current.config, ...impliedConfig],
     edited: declared.edited,
     claims: [...setupClaims(declared, groups, groupState.current.groups), ...sectionClaims(declared)],

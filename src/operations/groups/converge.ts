@@ -117,6 +117,7 @@ export async function reconcileOnce(
     surplus: duplicates.since,
   });
   if (establishedGeneration(ws).hasAliases) groupState.update({ hasAliases: true });
+  const consent = { attended: rules.attended, expected: options.expected };
   if (duplicates.due.length > 0) {
     await onChange?.();
     const steps = stepOn(
@@ -124,14 +125,14 @@ export async function reconcileOnce(
       [...new Set(duplicates.due.map(({ name }) => name))],
       duplicateReason(duplicates.due),
     );
-    if (await grantRound(ws, { steps, acts: actsOfRounds([], observation, duplicates.due) }, rules))
+    if (await grantRound(ws, { steps, acts: actsOfRounds([], observation, duplicates.due) }, consent))
       await destroyDuplicates(ws, duplicates.due);
     return null;
   }
   const round = await decide(ctx, observedState, rules);
   if (round.steps.length > 0) {
     await onChange?.();
-    if (!(await grantRound(ws, { steps: round.steps, acts: actsOfRounds(round.steps, observation) }, rules)))
+    if (!(await grantRound(ws, { steps: round.steps, acts: actsOfRounds(round.steps, observation) }, consent)))
       return null;
     await options.beforeRound?.(ws, round.steps);
   }

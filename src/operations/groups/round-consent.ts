@@ -1,7 +1,7 @@
 /** Consent to the irreversible steps of a round. A confirmed plan is only a forecast, and a round can differ from it. */
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
-import { destroyMachine, disposable, type IrreversibleAct } from '../../planning/steps/grants.ts';
-import { actsOfSteps } from '../../planning/steps/irreversible.ts';
+import { describeActs, destroyMachine, disposable, type IrreversibleAct } from '../../planning/steps/grants.ts';
+import { actsOfSteps, unplannedSteps } from '../../planning/steps/irreversible.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import { compressNames } from '../../range/compress.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
@@ -28,16 +28,28 @@ export async function refuseProtectedMachines(ws: Workspace, acts: readonly Irre
   if (names.length > 0) await refuseProtected(ws, `${compressNames(names)} ${names.length === 1 ? 'is' : 'are'}`);
 }
 
+function refuseUnexpected(steps: readonly Step[], acts: readonly IrreversibleAct[]): void {
+  if (steps.length + acts.length === 0) return;
+
+  const what =
+    acts.length > 0 ? describeActs(acts) : steps.map((step) => `${step.do} ${compressNames(step.on)}`).join(', ');
+  throw new BeltError('refused', `Stopped before a step that the expected plan did not have: ${what}`, {
+    hint: { commands: [cmd`belt plan`], text: 'The cluster has changed meanwhile. Earlier steps are not undone.' },
+  });
+}
+
 /**
  * Obtains the grants of a round. An unattended run has them from its declaration. An operator is asked about the acts
  * that no confirmed plan has named. Returns false if time has passed at a prompt, so that the round is outdated.
+ * With `expected`, nobody is asked, and a round that departs from those steps throws `refused`.
  */
 export async function grantRound(
   ws: Workspace,
   { steps, acts }: { readonly steps: readonly Step[]; readonly acts: readonly IrreversibleAct[] },
-  { attended }: { readonly attended: boolean },
+  { attended, expected }: { readonly attended: boolean; readonly expected?: readonly Step[] | undefined },
 ): Promise<boolean> {
   const missing = ws.grants.missing(acts);
+  if (expected !== undefined) refuseUnexpected(unplannedSteps(steps, expected), missing);
   if (missing.length === 0) return true;
 
   await refuseProtectedMachines(ws, missing);

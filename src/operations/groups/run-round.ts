@@ -59,6 +59,8 @@ export interface RoundOptions {
   readonly drainMs: number;
   /** Accept the loss of unreplicated data, and a temporary loss of quorum. */
   readonly force: boolean;
+  /** The steps of a reviewed plan. A round with any other is refused. */
+  readonly expected?: readonly Step[] | undefined;
   /** Only replace this dead manager. */
   readonly replaces?: string;
   /** Only add the missing machines of these groups. */

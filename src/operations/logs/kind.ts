@@ -13,6 +13,7 @@ export const storedLogs: ResourceKind = {
   plan: async ({ ws, sections: { logs } }) =>
     logs === undefined ? { changes: [] } : (await manage()).planLogStore(ws, logs),
   apply: {
+    usesKeys: true,
     async check({ ws, sections: { logs }, changes }) {
       if (changes.own && typeof logs === 'object') await (await manage()).accessForCollector(ws, logs);
     },

@@ -10,6 +10,7 @@ export const machineSettings: ResourceKind = {
   records: [machineSettingsRecord],
   plan: async ({ ws }) => (await lifecycle()).planMachineSettings(ws),
   apply: {
+    usesKeys: true,
     afterGroups: async ({ ws }, swarm) => (await lifecycle()).applyMachineSettings(ws, swarm),
     remaining: async ({ ws }) => (await lifecycle()).remainingSettings(ws),
   },

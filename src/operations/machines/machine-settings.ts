@@ -161,11 +161,15 @@ export async function planMachineSettings(ws: Workspace): Promise<KindPlan> {
   if (!clusterExists(ws.home, ws.clusterName) || agentCache(ws.cluster().files).managers.length === 0)
     return { changes: [] };
 
+  // The nodes' differences follow from the settings, and only a folder with the keys can log in to find them.
+  const digest = await digestOf(ws);
+  const terms = digest === '' ? [] : [`machine settings ${digest}`];
   const comparison = await withSwarm(ws, ws.cluster(), (swarm) => compare(ws, swarm)).catch(failureIn);
   // This folder may lack the keys for a login.
   if (isBeltError(comparison))
     return {
       changes: [],
+      terms,
       waits: [settingWait(`Failed to compare the machines' settings: ${comparison.message}`, ['doctor'])],
     };
 
@@ -179,6 +183,7 @@ export async function planMachineSettings(ws: Workspace): Promise<KindPlan> {
         summary: `Machine ${name}: ${does}`,
       }),
     ),
+    terms,
     waits: [...(comparison === null ? [] : waitsOf(comparison)), ...(await swarmSettingWaits(ws))],
   };
 }

@@ -50,11 +50,14 @@ async function planClouds({ ws, unavailable }: KindInput): Promise<KindPlan> {
     ...removed.map((rule) => change(region, `close ${rule}`)),
   ]);
 
+  const terms = changes.map(({ summary }) => summary);
+
+  // Only this folder records the nodes for which it has opened the ports.
   const { state } = ws.cluster();
   const open = await (await import('../../workspace/network/open-nodes.ts')).readOpenNodes(ws, state);
   if (!isDeepStrictEqual(open, state.openNodes))
     changes.push(change('all', `open the service ports on ${compressNames(open) || 'no node'}`));
-  return { changes, waits: unread.map(waitFor) };
+  return { changes, terms, waits: unread.map(waitFor) };
 }
 
 async function plan(input: KindInput): Promise<KindPlan> {

@@ -8,8 +8,9 @@ export const notifications: ResourceKind = {
   // `notify` is an ordinary setting, which the plan shows. Its URLs are secrets, which no cluster file may contain.
   schema: null,
   records: [noticesRecord, testRecord, openProblemsRecord],
-  plan: async ({ ws }) => ({ changes: await (await import('./manage-notices.ts')).plannedNotices(ws) }),
-  apply: { finish: async ({ ws }) => (await import('./notify-settings.ts')).applyNotifySettings(ws) },
+  // The URL is a secret, which a reader lacks.
+  plan: async ({ ws }) => ({ changes: await (await import('./manage-notices.ts')).plannedNotices(ws), terms: [] }),
+  apply: { usesKeys: true, finish: async ({ ws }) => (await import('./notify-settings.ts')).applyNotifySettings(ws) },
   describe: null,
   backup: { omits: [testRecord, openProblemsRecord] },
   restore: null,

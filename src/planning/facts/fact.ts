@@ -35,7 +35,8 @@ function withSortedKeys(_key: string, value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-const canonicalJson = (value: unknown): string => JSON.stringify(value ?? null, withSortedKeys);
+/** The same text for equal values, whatever the order of their keys. */
+export const canonicalJson = (value: unknown): string => JSON.stringify(value ?? null, withSortedKeys);
 
 const DIGEST_MODULUS = 2n ** 61n - 1n;
 

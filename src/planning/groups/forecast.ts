@@ -22,6 +22,11 @@ export interface Forecast {
   readonly observed: ObservedState;
 }
 
+interface ForecastOptions {
+  /** Continue with the steps that follow a wait, as `belt apply` does. Their waits stay in the result. */
+  readonly throughWaits?: boolean;
+}
+
 /** More rounds than any finite plan has. */
 const ROUNDS_MAX = 20_000;
 
@@ -30,19 +35,51 @@ export function forecast(
   observed: ObservedState,
   before: History,
   rules: RoundPolicy,
+  { throughWaits = false }: ForecastOptions = {},
 ): Forecast {
   let history = before;
   const steps: Step[] = [];
+  const passed: Wait[] = [];
   let state = observed;
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
-    const next = nextRound(desired, state, history, rules);
-    if (next.steps.length === 0) return { steps, waits: next.waits, observed: state };
+    let next = nextRound(desired, state, history, rules);
+    if (next.steps.length === 0) {
+      const timed = throughWaits ? next.waits.filter(endsByItself) : [];
+      const later = timed.length === 0 ? null : afterWaits(desired, state, timed);
+      const resumed = later && nextRound(desired, later, history, rules);
+      if (later === null || !resumed?.steps.length)
+        return { steps, waits: [...passed, ...next.waits], observed: state };
+
+      passed.push(...timed);
+      state = later;
+      next = resumed;
+    }
     steps.push(...next.steps);
     state = applyRound(desired, state, next);
     // Pending removals are complete by now, so a machine with the same name is a new one.
     history = { ...history, removals: [], retained: next.retained ?? history.retained };
   }
   throw new Error(`assertion failed: a plan ends in ${ROUNDS_MAX} rounds`);
+}
+
+const endsByItself = ({ forMs, isOutage }: Wait): boolean => Number.isFinite(forMs) && isOutage !== true;
+
+/** The state after the waits, if new machines start and prove healthy, and no unhealthy node recovers. */
+function afterWaits(desired: DesiredState, observed: ObservedState, waits: readonly Wait[]): ObservedState {
+  const elapsedMs = Math.max(...waits.map(({ forMs }) => forMs ?? 0));
+  const groupOf = ownersOf(desired.groups);
+  const later = (member: ObservedMember): ObservedMember => {
+    const { name, machine, mark, node, outage } = member;
+    if (outage !== undefined) return member;
+    if (machine === 'ordered')
+      return { ...member, machine: 'there', ageMs: 0, mark: mark ?? groupOf.get(name)?.mark ?? null };
+    if (node === null) return machine === 'coming' ? { ...member, machine: 'there' } : member;
+
+    const silentMs = node.silentMs === null ? null : node.silentMs + elapsedMs;
+    const engineDownMs = node.engine === 'down' ? node.engineDownMs + elapsedMs : 0;
+    return { ...member, node: { ...node, silentMs, engineDownMs, memberMs: NEW_NODE.memberMs } };
+  };
+  return { ...observed, members: new Map([...observed.members].map(([name, member]) => [name, later(member)])) };
 }
 
 /** Returns the state after a successful round. */

@@ -26,3 +26,16 @@ export function termsOfSteps(steps: readonly Step[]): string {
   const changes = steps.flatMap((step) => (step.do === 'lead' ? [] : step.on.map((name) => `${step.do} ${name}`)));
   return [...new Set(changes)].sort().join();
 }
+
+/**
+ * The parts of `steps` that `planned` lacks. A plan that creates or destroys a machine covers every step on its name,
+ * because a new machine may fail and be created again. The leader may always move.
+ */
+export function unplannedSteps(steps: readonly Step[], planned: readonly Step[]): Step[] {
+  const covered = new Set(namesInSteps(planned, 'create', 'destroy'));
+  return steps.flatMap((step) => {
+    const same = new Set(namesInSteps(planned, step.do));
+    const on = step.on.filter((name) => !covered.has(name) && !same.has(name));
+    return step.do === 'lead' || on.length === 0 ? [] : { ...step, on };
+  });
+}

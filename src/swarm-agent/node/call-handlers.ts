@@ -61,6 +61,11 @@ export function callHandlers(
     ...metrics.handlers,
     'node.request': async (params, context) => (await loadRelay()).request(params, context),
     'node.observe': async (params, context) => (await loadRelay()).observe(params, context),
+    'notes.read': async (params, context) => {
+      const read = async () => byManager('notes.read')(params, context);
+      if (context.caller.role !== 'reader') return read();
+      return (await import('./reader-view.ts')).readNoteAsReader(params.name, read);
+    },
     forward: (params, context) => forwarded(agent, byManager, params, context),
   };
   const handlerOf: HandlerOf = (name) => own[name] ?? byManager(name);

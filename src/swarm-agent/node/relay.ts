@@ -12,6 +12,7 @@ import { pause } from '../../concurrency/clock.ts';
 import { asBeltError, BeltError } from '../../errors.ts';
 import { decodeGrant } from '../../planning/tokens/grant.ts';
 import type { VolumeReports } from '../../planning/tokens/policy.ts';
+import type { EngineApiError } from '../engine/call.ts';
 import type { CallResult, CheckedParams } from '../protocol/calls.ts';
 import { RELAY_LIMITS, type Read } from '../protocol/relay-calls.ts';
 import type { AgentHandle } from '../recovery/agent-handle.ts';
@@ -34,6 +35,9 @@ export interface RelayOptions {
 
 type HttpRequest = CheckedParams<'node.request'>;
 
+/** As much as a socket delivers at once. */
+const CHUNK_BYTES = 64 * 1024;
+
 export class Relay {
   readonly #options: RelayOptions;
   /** The calls in progress, by the name of the token. */
@@ -44,6 +48,8 @@ export class Relay {
   }
 
   async request(params: HttpRequest, context: CallContext): Promise<CallResult<'node.request'>> {
+    if (context.caller.role === 'reader') return this.#listForReader(params, context);
+
     const isServed = params.to === 'images' || this.#options.agent.ports.engine.socketPath !== null;
     const forward = async (body: ResponseBody): Promise<number | null> => {
       const response = await this.#send(params, context, body.signal).catch(nullIfNotListening);
@@ -52,6 +58,26 @@ export class Relay {
       return response.statusCode ?? 502;
     };
     return { status: isServed ? await this.#admitted(context, forward) : null };
+  }
+
+  async #listForReader(params: HttpRequest, context: CallContext): Promise<CallResult<'node.request'>> {
+    const list = (await import('./reader-view.ts')).listForReader(params);
+    const { socketPath } = this.#options.agent.ports.engine;
+    if (socketPath === null) return { status: null };
+
+    const answer = async (body: ResponseBody): Promise<number> => {
+      // Docker's own error tells the caller to wait for an election, or to ask another manager.
+      const { status, content } = await list(socketPath, body.signal).then(
+        (listed) => ({ status: 200, content: listed }),
+        ({ statusCode = 503, json, message }: Partial<EngineApiError>) => ({
+          status: statusCode,
+          content: Buffer.from(JSON.stringify({ message: json?.message ?? message })),
+        }),
+      );
+      for (let at = 0; at < content.length; at += CHUNK_BYTES) await body.write(content.subarray(at, at + CHUNK_BYTES));
+      return status;
+    };
+    return { status: await this.#admitted(context, answer) };
   }
 
   async observe(params: CheckedParams<'node.observe'>, context: CallContext): Promise<CallResult<'node.observe'>> {
@@ -152,6 +178,9 @@ export class Relay {
       await once(socket, 'connect');
       return socket;
     }
+
+    // A reader's observation ends at its first request to Docker, which it then sends by itself.
+    if (caller.role !== 'deployer') throw new BeltError('forbidden', `A ${caller.role} has no access to Docker's API`);
 
     const { serveToken } = await import('../engine/token-gateway.ts');
     const [client, server] = connectedPair();

@@ -55,7 +55,7 @@ export const DATA_CALLS = {
   /** `paths`: host paths that services may write to, checked even if no container on this node uses them. */
   'node.data': {
     plane: 'node',
-    roles: ['operator', 'deployer'],
+    roles: ['operator', 'reader', 'deployer'],
     write: false,
     params: v.object({ paths: v.optional(v.pipe(v.array(HostPath), v.maxLength(DATA_LIMITS.paths)), []) }),
     // The CLI and the controller of 0.8.0 require `knowsDisks` before they use a disk.

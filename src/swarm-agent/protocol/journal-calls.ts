@@ -19,7 +19,7 @@ const LateTime = v.optional(v.pipe(Count, v.maxValue(8.64e15)));
 export const JOURNAL_CALLS = {
   'cluster.journal': {
     plane: 'cluster',
-    roles: ['operator'],
+    roles: ['operator', 'reader'],
     write: false,
     params: v.object({ limit: v.optional(v.pipe(Count, v.maxValue(1000)), 100) }),
     result: v.object({ entries: v.array(JournalEntry) }),
@@ -59,7 +59,7 @@ export const JOURNAL_CALLS = {
   /** `text` is null for a missing note. `now` is the leader's time in ms since 1970, for timestamps in notes. */
   'notes.read': {
     plane: 'cluster',
-    roles: ['operator', 'deployer'],
+    roles: ['operator', 'reader', 'deployer'],
     write: false,
     params: v.object({ name: NoteName }),
     result: v.object({ text: v.nullable(v.string()), revision: Count, now: v.optional(Count) }),

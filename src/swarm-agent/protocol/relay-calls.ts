@@ -50,7 +50,7 @@ export const RELAY_CALLS = {
    */
   'node.request': {
     plane: 'node',
-    roles: ['operator', 'deployer'],
+    roles: ['operator', 'reader', 'deployer'],
     write: false,
     params: v.object({
       to: v.picklist(['engine', 'images']),
@@ -71,7 +71,7 @@ export const RELAY_CALLS = {
    */
   'node.observe': {
     plane: 'node',
-    roles: ['operator', 'deployer'],
+    roles: ['operator', 'reader', 'deployer'],
     write: false,
     params: v.object({
       steps: v.pipe(v.array(Step), v.maxLength(RELAY_LIMITS.steps)),

@@ -5,6 +5,7 @@ const APPLY = 'apply --timeout 20m --drain-timeout 30s';
 const KEEP = 'keep --once --drain-timeout 30s';
 const PROTECTED = declare({ more: 'protected: true\n' });
 const DUE = ['have become due', 'destroy node2'];
+const FAILURE_AFTER_PLAN = { change: 4, step: { do: 'power-off', node: 'node2' } };
 
 const yes = (...steps) => ({ agrees: true, steps: steps.flat() });
 const no = (...steps) => ({ agrees: false, steps: steps.flat() });
@@ -15,11 +16,11 @@ const expectMachines = (names) => ({ do: 'expect-machines', names });
 const remember = { do: 'remember-machines' };
 
 export const CONSENT_STORIES = {
-  'apply stops when the replacement of a failed node becomes due': [
+  'a plan names a failed node whose replacement is not due yet': [
     start('db'),
     setUp(remember, powerOff('node2')),
-    ok('plan', 'unless it recovers'),
-    withoutTerminal(run(APPLY, 5, 'Confirmation required', ...DUE)),
+    ok('plan', 'unless it recovers', 'destroy +node2'),
+    withoutTerminal(run(APPLY, 5, 'Confirmation required', 'destroy +node2')),
     expectMachines('mg0 node1 node2 node3'),
     answering(ok(APPLY), yes()),
     expectMachines('mg0 node1 node2* node3'),
@@ -27,10 +28,10 @@ export const CONSENT_STORIES = {
   'a confirmed harmless plan does not cover a node that fails afterwards': [
     start('db'),
     setUp(remember, declare({ workers: 4 })),
-    answering(run(APPLY, 5, 'Cancelled', ...DUE), yes(powerOff('node2')), no()),
+    answering({ ...run(APPLY, 5, 'Cancelled', ...DUE), during: FAILURE_AFTER_PLAN }, yes(), no()),
     expectMachines('mg0 node1 node2 node3 node4*'),
   ],
-  'a node that recovers during a later prompt is not destroyed': [
+  'a node that recovers during the prompt is not destroyed': [
     start('db'),
     setUp(remember, powerOff('node2')),
     answering(ok(APPLY), yes({ do: 'power-on' }, wait(30))),

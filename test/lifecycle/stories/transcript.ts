@@ -41,6 +41,7 @@ function withPlaceholders(text) {
     .replaceAll(/20\d\d-\d\d-\d\dT\d\d[:-]\d\d[:-]\d\d[.-]\d{3}Z|\b1[89]\d{11}\b/g, (time) =>
       numbered('time', Number(time) || stampOf(time)),
     )
+    .replaceAll(/\b[0-9a-f]{48}\b/g, '<digest>')
     .replaceAll(/20\d\d-\d\d-\d\d[T ][\d:-]+Z?/g, '<time>')
     .replaceAll(/\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|(?<=\/data\/)\w\w\/\w{64}/g, '<id>')
     .replaceAll(/(?<![\w<])(?=[a-f]*\d)[0-9a-f]{8,}\b/g, '<id>')

@@ -66,3 +66,21 @@ test.each([
   expect(lines(round)).toEqual(['drain mg1', 'leave mg1', 'destroy mg1']);
   expect(round.steps[1].why).toContain(cause);
 });
+
+test('a plan names the machines that are destroyed once the new managers have proved healthy', () => {
+  const desired = desiredFor({ size: '2gb' });
+  const young = ['mg0', 'mg1', 'mg2'].reduce((state, name) => withNode(state, name, { memberMs: 1_000 }), built());
+  const plan = forecast(desired, young, NO_HISTORY, RULES, { throughWaits: true });
+
+  expect(forecast(desired, young, NO_HISTORY, RULES).steps).toEqual([]);
+  expect(lines(plan)).toEqual(lines(forecast(desired, built(), NO_HISTORY, RULES)));
+  expect(plan.waits).toMatchObject([{ why: expect.stringContaining('must stay healthy') }]);
+});
+
+test('a plan names a manager that is replaced when heal.after ends', () => {
+  const silent = { ...withNode(built(), 'mg2', { status: 'down', silentMs: 1_000 }), reachable: ['mg0', 'mg1'] };
+  const plan = forecast(desiredFor(), silent, NO_HISTORY, RULES, { throughWaits: true });
+
+  expect(lines(plan)).toContain('destroy mg2');
+  expect(plan.waits).toMatchObject([{ skipCommand: 'belt swarm replace mg2' }]);
+});
