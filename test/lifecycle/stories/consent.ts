@@ -4,8 +4,6 @@ import { byBob, CREATE, declare, ok, powerOff, refused, run, setUp, start, wait 
 const APPLY = 'apply --timeout 20m --drain-timeout 30s';
 const KEEP = 'keep --once --drain-timeout 30s';
 const PROTECTED = declare({ more: 'protected: true\n' });
-const DUE = ['have become due', 'destroy node2'];
-const FAILURE_AFTER_PLAN = { change: 4, step: { do: 'power-off', node: 'node2' } };
 
 const yes = (...steps) => ({ agrees: true, steps: steps.flat() });
 const no = (...steps) => ({ agrees: false, steps: steps.flat() });
@@ -28,8 +26,8 @@ export const CONSENT_STORIES = {
   'a confirmed harmless plan does not cover a node that fails afterwards': [
     start('db'),
     setUp(remember, declare({ workers: 4 })),
-    answering({ ...run(APPLY, 5, 'Cancelled', ...DUE), during: FAILURE_AFTER_PLAN }, yes(), no()),
-    expectMachines('mg0 node1 node2 node3 node4*'),
+    answering(run(APPLY, 5, 'the plan is different now', 'destroy +node2'), yes(powerOff('node2')), no()),
+    expectMachines('mg0 node1 node2 node3'),
   ],
   'a node that recovers during the prompt is not destroyed': [
     start('db'),
