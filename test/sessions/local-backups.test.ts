@@ -1,5 +1,5 @@
 /** `belt backup` and its library functions, with real agents and a directory as the destination. */
-import { copyFileSync, existsSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, readdirSync, readFileSync, renameSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import * as belt from '../../src/library.ts';
@@ -39,6 +39,14 @@ describe('belt backup', { timeout: 300_000 }, () => {
     const before = contents();
     expect(await belt.drillBackup(empty, { from, identity })).toMatchObject({ problems: [], nodes: 1 });
     expect(contents()).toEqual(before);
+  });
+
+  test('the list fails if the directory of the last destination is missing', async () => {
+    renameSync(from, `${from}.unmounted`);
+    const listed = await site.quick('backup ls');
+    renameSync(`${from}.unmounted`, from);
+
+    expect(listed).toMatchObject({ code: 1, stderr: expect.stringContaining('the directory does not exist') });
   });
 
   test('a wrong key, a damaged file or a running manager stops a restore before any change', async () => {

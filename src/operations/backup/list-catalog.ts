@@ -45,16 +45,20 @@ export async function listCatalog(ws: WorkspaceView, choice: DestinationChoice):
   if (rows.length > 0 || !isBeltError(latest)) return rows;
 
   if (choice.location === undefined) {
-    warnOfMissingDirectory(ws);
     await withSwarm(ws, ws.cluster(), (swarm) => explainEmptyList(ws, swarm)).catch(failureIn);
+    requireLastDirectory(ws);
   } else if (list.catalogs.length === 0) ws.tell('backup_note', latest.message);
   return rows;
 }
 
-function warnOfMissingDirectory(ws: WorkspaceView): void {
+/** An empty list would tell a script that there are no backups, although they may be on a disk that is not mounted. */
+function requireLastDirectory(ws: WorkspaceView): void {
   const [last] = usedLocations(ws);
-  if (last !== undefined && !isStoreUrl(last) && !existsSync(last))
-    ws.tell('old_backup', `Cannot read the backups in ${last}: the directory does not exist. Is its disk mounted?`);
+  if (last === undefined || isStoreUrl(last) || last.startsWith('node:') || existsSync(last)) return;
+
+  throw new BeltError('failed', `Cannot read the backups in ${last}: the directory does not exist`, {
+    hint: 'Mount its disk, or specify another destination with --from.',
+  });
 }
 
 async function explainEmptyList(ws: WorkspaceView, swarm: Swarm): Promise<void> {
