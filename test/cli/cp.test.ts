@@ -32,6 +32,17 @@ test('a file that nobody else may read over there is read by nobody else here, a
   expect(readFileSync(here('victim'), 'utf8')).toBe('precious');
 });
 
+test('git and Docker ignore a downloaded key, and no other download', async () => {
+  await site.done('cp .belt/default/ca.key node1:site.pem');
+  await site.done('cp .belt/default/ca.crt node1:site.crt');
+  for (const name of ['site.pem', 'site.crt']) await site.done(`cp node1:${name} .`);
+
+  for (const file of ['.gitignore', '.dockerignore']) {
+    expect(readFileSync(here(file), 'utf8')).toContain('site.pem');
+    expect(readFileSync(here(file), 'utf8')).not.toContain('site.crt');
+  }
+});
+
 test('a name that looks like an option is a name', async () => {
   writeFileSync(here('f'), 'text', { mode: 0o640 });
   expect((await site.belt(['cp', 'f', 'node1:-f'])).code).toBe(0);

@@ -8,14 +8,19 @@ import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import { isFolder } from '../../state/find-home.ts';
 import { withErrorPath } from '../../files/atomic-file.ts';
+import { readHead } from '../../files/user-text.ts';
 import { LEAD_IN, loginCommand, pastLeadIn, plainShell, quoteWord } from '../../quote.ts';
 import type { SshConnection } from '../../ssh/client.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { RemoteAccess } from '../../workspace/remote-access.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { keyDigests } from '../keys/key-digests.ts';
+import { ignoreSecrets } from '../keys/secret-files.ts';
 
 /** The number of concurrent uploads. More would only share the same uplink. */
 const CONCURRENCY = 20;
+/** How much of a downloaded file is searched for a private key or a token. */
+const SEARCHED_BYTES = 1024 * 1024;
 
 export interface Copy {
   readonly names: readonly string[];
@@ -43,7 +48,7 @@ export async function copyFiles(ws: Workspace, { names, direction, remote, local
         if (direction === 'up') return await upload(connection, local, named, mode, signal);
         const localTarget = isFolder(local) ? path.join(local, path.basename(remote)) : local;
         requireRegularTarget(localTarget, machine.name, remoteTarget);
-        return await download(connection, remoteTarget, localTarget, signal);
+        return await download(ws, connection, { remote: remoteTarget, local: localTarget }, signal);
       },
       {
         limit: CONCURRENCY,
@@ -130,7 +135,12 @@ async function upload(
 }
 
 /** Downloads atomically, like an upload. The local file gets no more permissions than the remote one. */
-async function download(connection: SshConnection, remote: string, local: string, signal: AbortSignal): Promise<void> {
+async function download(
+  ws: Workspace,
+  connection: SshConnection,
+  { remote, local }: Pick<Copy, 'remote' | 'local'>,
+  signal: AbortSignal,
+): Promise<void> {
   const mode = await remoteMode(connection, remote, signal);
   const temporary = temporaryPath(local);
   // The login profile may print at startup or exit, and that output must not end up in the file.
@@ -149,6 +159,7 @@ async function download(connection: SshConnection, remote: string, local: string
       throw new BeltError('remote_command', `${remote}: ${errorOutput.trim() || `exit ${code}`}`, {
         machine: connection.machine,
       });
+    if (keyDigests(readHead(temporary, SEARCHED_BYTES)).length > 0) ignoreSecrets(ws, [local]);
     renameSync(temporary, local);
   } catch (error) {
     throw withErrorPath(local, error);
