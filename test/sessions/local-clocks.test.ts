@@ -69,6 +69,12 @@ describe('a running swarm', () => {
     await expectHealthy();
   });
 
+  test('doctor names a clock by which every certificate has expired', async () => {
+    const { stdout, stderr } = await shifted(site, 100 * DAY, 'doctor');
+    expect(stdout + stderr).toMatch(/This computer's clock is .* ahead of/);
+    expect(stdout + stderr).not.toContain('expired');
+  });
+
   test('a machine that leaves gets a certificate that it can use', async () => {
     await site.done('swarm join mg0 node2');
     expect(await shifted(site, 40 * DAY, 'swarm leave node2 --yes')).toMatchObject({ code: 0 });

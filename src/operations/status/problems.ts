@@ -25,6 +25,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { stoppedTest } from '../../planning/machines/stops.ts';
 import { describeOwnSkew } from '../../swarm/client/clock-skew.ts';
+import { readClockOffsets } from '../../swarm/client/clocks.ts';
 import type { JournalEntry } from '../../schemas/journal-entry.ts';
 
 /** The maximum number of problems to report per agent. */
@@ -211,8 +212,11 @@ const clockCheck: ProblemCheck = {
     const offsets = [...vitals].flatMap(([name, { clockOffsetMs }]) =>
       clockOffsetMs === null ? [] : [[name, clockOffsetMs] as const],
     );
+    // A swarm without engines reports no vitals, but its managers know the time.
+    const asksManagers = context.isThorough && names.length === 0;
+    const clocks = asksManagers ? await readClockOffsets(context.swarm, context.ws.ports.now) : new Map(offsets);
     // A single node does not outvote this computer.
-    const ownSkew = offsets.length > 1 ? describeOwnSkew(new Map(offsets)) : null;
+    const ownSkew = clocks.size > 1 ? describeOwnSkew(clocks) : null;
     if (ownSkew !== null) problems.push(warning('clock', ownSkew, cmd`date -u`));
 
     return {
