@@ -15,6 +15,7 @@ const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
     parts: { type: 'string', default: 'bare,docker,join,trips' },
+    joiners: { type: 'string', default: '10' },
   },
 });
 const mirror = await startMirror();
@@ -82,10 +83,10 @@ async function preparedSite(workers: number): Promise<CloudSite> {
   }
 }
 
-async function joinOfTen(): Promise<Figures> {
-  const playbook = await joinWithPlaybook(10);
+async function joinOfPrepared(): Promise<Figures> {
+  const playbook = await joinWithPlaybook(Number(values.joiners));
 
-  await using site = await preparedSite(10);
+  await using site = await preparedSite(Number(values.joiners));
   await site.form();
   const belt = (await site.join()) + (await site.awaitReady());
   return { 'playbook, s': playbook, 'belt, s': belt, ratio: belt / playbook };
@@ -107,7 +108,7 @@ async function roundTrips(): Promise<Figures> {
 const PARTS: Readonly<Record<string, () => Promise<Figures>>> = {
   bare: () => wholeJob('debian-13'),
   docker: () => wholeJob('debian-13-docker'),
-  join: joinOfTen,
+  join: joinOfPrepared,
   trips: roundTrips,
 };
 
