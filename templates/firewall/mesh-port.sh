@@ -39,7 +39,8 @@ case $action in
     else
       timeout 60 systemd-socket-activate --datagram --listen "0.0.0.0:$port" touch "$file" </dev/null >/dev/null 2>&1 &
       echo $! >"$file.pid"
-      within_2s is_bound && echo 'belt: listening'
+      # A listener that starts late must not keep the port from WireGuard.
+      if within_2s is_bound; then echo 'belt: listening'; else stop_listener; fi
     fi
     ;;
   send)

@@ -42,8 +42,6 @@ describe.skipIf(skipReason !== null)('servers that limit SSH', () => {
 
   beforeAll(async () => {
     await site.createHosts();
-    // The agents are what belt installs over SSH. Thirteen engines would only add load.
-    await site.onAll('systemctl stop docker.socket docker containerd');
     await Promise.all([
       ...busy.map((name) => site.on(name, sshdWith('MaxStartups 3'))),
       ...penalizing.map((name) => site.on(name, sshdWith('PerSourcePenalties authfail:12 min:1 max:12'))),
@@ -54,7 +52,8 @@ describe.skipIf(skipReason !== null)('servers that limit SSH', () => {
     const lines = [...section('[managers]', MANAGERS), ...section('[workers]', WORKERS)];
     writeFileSync(path.join(user.folder, 'hosts.ini'), lines.join('\n'));
     await user.belt('init default --inventory hosts.ini');
-    await user.shell("echo 'engine: none' >>belt.cluster.yml");
+    // The mesh would only add thirteen installations of WireGuard.
+    await user.shell("echo 'network: private' >>belt.cluster.yml");
   });
   afterAll(() => site.close());
 

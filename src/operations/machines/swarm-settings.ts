@@ -45,18 +45,17 @@ async function networkWaits(ws: Workspace): Promise<Wait[]> {
   return [waitForCommand(`network is ${network}, but the swarm uses ${current}`, ['network', 'migrate', network])];
 }
 
+/** `engine: none` installs nothing and removes nothing, so a node that has Docker is no difference. */
 async function engineWaits(ws: Workspace, swarm: Swarm, rows: readonly NodeRow[]): Promise<Wait[]> {
   const spec = await engineSpec(ws);
   const differs = ({ name, engine }: NodeRow): boolean => {
     const machine = swarm.machine(name);
-    return machine !== undefined && engine !== engineOf(machine, spec).kind;
+    return machine !== undefined && engine !== 'docker' && engineOf(machine, spec).kind === 'docker';
   };
   const range = compressNames(rows.filter(differs).map(({ name }) => name));
   if (range === '') return [];
 
-  const state = spec.kind === 'none' ? 'none, but Docker Engine runs' : 'not none, but no Docker Engine runs';
-  const why = `engine is ${state} on ${range}. A node cannot gain or lose its engine, so restore the former value.`;
-  return [settingWait(why, ['swarm', 'nodes'])];
+  return [waitForCommand(`engine is set, but no Docker Engine runs on ${range}`, ['bootstrap', range])];
 }
 
 async function fixedWaits(ws: Workspace, swarm: Swarm): Promise<Wait[]> {
