@@ -166,7 +166,9 @@ test('the example restores the latest backup when no manager is left', async () 
   const request = { id: 'latest', create: true };
   expect(acts(await belt.previewBackupRestore(place, request))).toContain('restore');
   expect(await codeOf(belt.restoreBackup(place, request))).toBe('protected');
-  expect(await example('--yes')).toMatch(/^restore [\s\S]*Recovered the cluster\.\n$/m);
+  // The rebuild above left one of three managers, so their group stays paused until an apply.
+  const { stderr } = await example('--yes').catch((error) => error);
+  expect(stderr).toMatch(/runs, but is not protected yet:\n.*group managers are paused.*Run: belt apply/);
   expect(await belt.restoreBackup(confirmed, request)).toMatchObject({ already: true, failure: null });
   expect((await worker()).labels).toEqual({ tier: 'web' });
 });
