@@ -21,7 +21,13 @@ jobs:
       - name: Apply
         run: |
           belt cluster config --trust --yes
-          belt apply --yes --expect "$(sed -n 's/^Digest: \([0-9a-f]*\).*/\1/p' plan.txt)"
+          digest=$(sed -n 's/^Digest: //p' plan.txt)
+          if [ -n "$digest" ]; then
+            belt apply --yes --revert --expect "$digest"
+          else
+            # The reviewed plan had no changes.
+            belt plan --revert --detailed-exitcode
+          fi
         shell: bash
         env:
           BELT_IDENTITY: ${{ secrets.CI_IDENTITY }}

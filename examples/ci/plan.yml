@@ -14,7 +14,8 @@ jobs:
       - run: npm install --global --allow-git=root --allow-remote=root '${{ vars.PACKAGE_URL }}'
       - name: Plan
         run: |
-          belt plan | tee plan.txt
+          belt cluster config --trust --yes
+          belt plan --revert | tee plan.txt
           cat plan.txt >>"$GITHUB_STEP_SUMMARY"
         shell: bash
         env:

@@ -1,15 +1,15 @@
 /** A team with a store. Each command runs in a new checkout and a new home, with only the secrets of its environment. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { stringify } from 'yaml';
+import { parse, stringify } from 'yaml';
 
 import { createDriver } from '../../drivers/local/driver.ts';
 import { startStoreProxy } from '../fakes/unavailable-store.ts';
-import { MAIN } from '../program.ts';
+import { BELT, MAIN } from '../program.ts';
 import { LOOPBACK_ONLY, SHARED_CACHE } from '../shared-cache.ts';
 import { KEY, startMinio } from '../stores/servers.ts';
 
@@ -60,8 +60,18 @@ export async function startTeam({ topology = '3/1', workers = 1, usesBucket = tr
     const pull = (content = file) => writeFileSync(path.join(folder, 'belt.cluster.yml'), stringify(content));
     pull();
 
-    async function belt(command, { onSpawn = (_child) => {}, preload = [], more = {} } = {}) {
-      const child = spawn(process.execPath, [...preload, MAIN, ...command.split(' ')], {
+    const belt = (command, options) => run(process.execPath, [MAIN, ...command.split(' ')], options);
+
+    /** Runs the step of a workflow in examples/ci that uses belt, as GitHub's `shell: bash` does. */
+    function workflow(name) {
+      const { jobs } = parse(readFileSync(new URL(`../../examples/ci/${name}.yml`, import.meta.url), 'utf8'));
+      const step = jobs[name].steps.find((one) => one.env?.BELT_IDENTITY);
+      const more = { PATH: `${path.dirname(BELT)}:${env.PATH}`, GITHUB_STEP_SUMMARY: path.join(folder, 'summary') };
+      return run('bash', ['-eo', 'pipefail', '-c', step.run], { more });
+    }
+
+    async function run(program, args, { onSpawn = (_child) => {}, more = {} } = {}) {
+      const child = spawn(program, args, {
         cwd: folder,
         env: { ...env, HOME: path.join(folder, 'home'), BELT_IDENTITY: people[who]?.secret, ...more },
         stdio: ['ignore', 'pipe', 'pipe'],
@@ -78,7 +88,7 @@ export async function startTeam({ topology = '3/1', workers = 1, usesBucket = tr
       child.stdout.destroy();
       child.stderr.destroy();
       if (process.env.BELT_TEST_VERBOSE)
-        console.log(`${who}$ belt ${command}  # ${code}\n${output.stdout}${output.stderr}`);
+        console.log(`${who}$ belt ${args.slice(1).join(' ')}  # ${code}\n${output.stdout}${output.stderr}`);
       return { code, ...output };
     }
 
@@ -87,7 +97,7 @@ export async function startTeam({ topology = '3/1', workers = 1, usesBucket = tr
       if (result.code !== 0) throw new Error(`${who}: belt ${command} exited with ${result.code}: ${result.stderr}`);
       return result;
     }
-    return { folder, keys: path.join(folder, '.belt/shop'), pull, belt, done };
+    return { folder, keys: path.join(folder, '.belt/shop'), pull, belt, done, workflow };
   }
 
   const driver = createDriver({ home: machines, ssh_port: 2222 });

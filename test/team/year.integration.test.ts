@@ -43,11 +43,20 @@ step('the first apply leaves nothing that only its checkout has', async () => {
 step("a reader's plan is what the pipeline applies", async () => {
   team.file.groups.web.count = 2;
   const reviewer = team.checkout('review');
-  const { digest } = JSON.parse((await reviewer.done('plan --json')).stdout);
+  expect(await reviewer.workflow('plan')).toMatchObject({ code: 0, stdout: expect.stringContaining('node2') });
   expect(['ca.key', 'ssh_key', 'store.key'].filter((file) => existsSync(path.join(reviewer.keys, file)))).toEqual([]);
   expect((await reviewer.belt('apply --yes')).code).not.toBe(0);
 
-  await team.job('ci', `apply --yes --expect ${digest}`);
+  const merge = () => {
+    const pipeline = team.checkout('ci');
+    cpSync(path.join(reviewer.folder, 'plan.txt'), path.join(pipeline.folder, 'plan.txt'));
+    return pipeline.workflow('apply');
+  };
+  await team.job('admin', 'create 512mb node7');
+  expect(await merge()).toMatchObject({ code: 5 });
+  await team.job('admin', 'rm node7 --yes');
+
+  expect(await merge()).toMatchObject({ code: 0 });
   expect(await readyNodes(team)).toEqual(NODES);
 });
 

@@ -9,11 +9,12 @@ import { authorOf, type FactValues, isSameValue, valueDigest } from '../../plann
 import { isOutdated } from '../../planning/facts/merge.ts';
 import { Limits } from '../../planning/groups/specification.ts';
 import { readFactsCache, updateFactsCache } from '../../workspace/facts/cache.ts';
-import { updateCommand } from '../../workspace/facts/learn.ts';
+import { operatorName, updateCommand } from '../../workspace/facts/learn.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { Declared } from './declared.ts';
 import { SECTION_KEYS } from '../../config/sections.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 
 interface CurrentDeclaration extends Pick<Declared, 'config' | 'sections'> {
   readonly limits: Limits;
@@ -57,6 +58,8 @@ function checkVersion({ ws, unedited, ...declared }: Declared): BeltError | unde
   const isEarlier = last.former.includes(valueDigest(digest));
   const isOwn = applied['cluster-file'] === valueDigest(last.value);
   if (isOwn && (!isEarlier || last.by === operator)) return undefined;
+  // A pipeline has a new folder each time, and a member's name identifies it.
+  if (hasStore(ws) && !isEarlier && last.by === operatorName(ws)) return undefined;
   const detail = isEarlier ? ' This file is an earlier version.' : '';
   ws.tell('setting_replaced', `A different cluster file was last applied by ${authorOf(last)}.${detail}`);
   if (!isEarlier || ws.choice.revert === true) return undefined;
