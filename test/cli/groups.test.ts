@@ -33,6 +33,7 @@ test('plan shows steps, machines and price, and creates nothing', async () => {
     '4 | join (manager) | mg[1:2] | required by the manager topology',
     '5 | join (worker) | web[1:2] | bootstrap and join the swarm',
     '0 → 5 machines, 0.000 → 0.041 per hour',
+    expect.stringMatching(/^Digest: [0-9a-f]{48}$/),
     '',
   ]);
   // The only API call checks whether the cloud already has a cluster with that name.
@@ -40,6 +41,7 @@ test('plan shows steps, machines and price, and creates nothing', async () => {
   const document = JSON.parse((await cli.belt('plan', '--json')).stdout) as Record<string, unknown>;
   expect(Object.keys(document)).toEqual([
     'cluster',
+    'digest',
     'groups',
     'steps',
     'waits',

@@ -5,6 +5,7 @@
  * `file` is its part of the cluster file, and `create` makes what a file cannot. `works` proves that it does its job
  * now. `detached` is its warning in `cluster detach`, and `remains` lists what it has outside the machines.
  */
+import { mkdirSync } from 'node:fs';
 import { expect } from 'vitest';
 import { ZONE } from '../domains/knot.ts';
 import { startFakeDns } from '../fakes/dns.ts';
@@ -182,6 +183,17 @@ export const SAMPLES = {
     detached: '',
     works: async (cluster) =>
       expect((await cluster.read('plan')).resources.filter(({ kind }) => kind === 'firewall')).toEqual([]),
+  },
+
+  members: {
+    file: {},
+    async open(cluster) {
+      mkdirSync(cluster.file('store'));
+      const { recipient } = await cluster.json('cluster import');
+      Object.assign(this.file, { store: cluster.file('store'), members: { admin: recipient } });
+    },
+    works: async (cluster) =>
+      expect((await cluster.read('plan')).resources.filter(({ kind }) => kind === 'store')).toEqual([]),
   },
 
   'deploy tokens': {

@@ -19,11 +19,12 @@ import { keyLocation } from '../backup-store/key-folders.ts';
 import { clusterIdentity } from './cluster-key.ts';
 import { failureIn } from '../../errors.ts';
 import type { SecretChange } from '../controller/setup.ts';
+import { clusterFiles } from '../../state/cluster.ts';
 
 /** The folder of the cluster's backup key, if that has replaced the key of the restored backup. Otherwise null. */
 async function laterFolder(ws: Workspace, { destination }: SavedCluster): Promise<OpenDestination | null> {
   const id = sharedKey(readFactsCache(ws).facts)?.id;
-  const { backupKey } = ws.cluster().files;
+  const { backupKey } = clusterFiles(ws.home, ws.clusterName);
   if (id === undefined || id === keyIdOf(destination.keys) || !existsSync(backupKey)) return null;
 
   const identity = await clusterIdentity({ id, recipients: [] }, identitiesFor(ws, undefined));

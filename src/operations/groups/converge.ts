@@ -1,11 +1,22 @@
 /** Reconciles a cluster with its declaration, one round at a time. */
 import { isBeltError } from '../../errors.ts';
-import { recordRoundStart, recordRoundEnd, recordObservation } from '../../planning/groups/history.ts';
+import {
+  recordRoundStart,
+  recordRoundEnd,
+  recordObservation,
+  withoutSettledOrders,
+} from '../../planning/groups/history.ts';
 import { outdatedReason } from '../../planning/groups/regions.ts';
 import { nextRound } from '../../planning/groups/reconcile.ts';
 import type { Round } from '../../planning/groups/round-planner.ts';
 import type { GroupEntry } from '../../planning/groups/specification.ts';
-import { pollDelayMs, type RoundPolicy, type Wait, type ObservedState } from '../../planning/groups/observed-state.ts';
+import {
+  type History,
+  pollDelayMs,
+  type RoundPolicy,
+  type Wait,
+  type ObservedState,
+} from '../../planning/groups/observed-state.ts';
 import { compressNames } from '../../range/compress.ts';
 import { expandRanges } from '../../range/expand.ts';
 import { establishedGeneration } from '../../workspace/generation/own-generation.ts';
@@ -112,7 +123,7 @@ export async function reconcileOnce(
   const observedState = (await options.pipeline?.advance(settled, rules, desired)) ?? settled;
   const duplicates = checkDuplicates(surplus, groupState.current.surplus, rules.now);
   groupState.update({
-    history: recordObservation(groupState.current.history, observedState, listed, rules.now),
+    history: recordObservation(currentHistory(ctx), observedState, listed, rules.now),
     adopted: adopt(ctx, observedState),
     surplus: duplicates.since,
   });
@@ -207,4 +218,11 @@ function adopt({ desired, groupState }: GroupContext, { members }: ObservedState
     }
   const byMark = Map.groupBy(marks.keys(), (name) => marks.get(name) ?? '');
   return Object.fromEntries([...byMark].map(([mark, names]) => [mark, compressNames(names)]));
+}
+
+function currentHistory({ ws, groupState }: GroupContext): History {
+  const { machines, orders } = ws.cluster().state;
+  const awaited = new Set(Object.values(orders).flatMap((order) => order.machines.map(({ name }) => name)));
+  const isKnown = (name: string): boolean => Object.hasOwn(machines, name) || awaited.has(name);
+  return withoutSettledOrders(groupState.current.history, folderId(ws), isKnown);
 }

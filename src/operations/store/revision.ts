@@ -102,7 +102,7 @@ function voucherCode(own: MemberKey, { cluster, signer }: Subject, by: string, t
     publicKey: createPublicKey({ key: { ...curve, x: coordinate(other) }, format: 'jwk' }),
   });
 
-  const statement = `belt store voucher ${cluster} ${signer} ${by} ${to}`;
+  const statement = `belt-store-voucher ${cluster} ${signer} ${by} ${to}`;
   return Buffer.from(hkdfSync('sha256', secret, '', statement, 32)).toString('base64url');
 }
 

@@ -68,6 +68,17 @@ export function pendingOrders({ orders }: History, now: number, me: string): Obs
 }
 
 /**
+ * Drops this directory's requests for machines that it neither has nor awaits. An interrupted command leaves those if
+ * the machine is then removed, and other operators would wait for it.
+ */
+export function withoutSettledOrders(history: History, me: string, isKnown: (name: string) => boolean): History {
+  const orders = history.orders.flatMap((order) =>
+    order.by === me ? without([order], (name) => !isKnown(name)) : order,
+  );
+  return { ...history, orders };
+}
+
+/**
  * Returns a lower bound on how long an engine has been down. If Docker has updated the node since it was first seen
  * down (`changedAt`), the engine may have recovered in between.
  */

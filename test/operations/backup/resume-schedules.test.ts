@@ -8,8 +8,9 @@ test.each([
   ['the destination that was read', 's3://own/all', KEY, 1],
   ['another destination', 's3://other/all', KEY, 0],
   ['a destination that was read with a role', 's3://own/all', 'role', 0],
-])("a restore decides whether the controller's schedule to %s gets a new key", (_case, to, key, count) => {
+])("a restore decides whether the controller's schedule to %s gets a new key", async (_case, to, key, count) => {
   const setup = { controller: {}, schedule: { entry: { to } }, volumeSchedule: null, swarmSchedule: null };
   const destination = { to: 's3://own/all', keys: {}, access: { key, endpoint: null } };
-  expect(scheduleCredentials({ setup, destination }).secrets).toHaveLength(count);
+  const ws = { home: { folder: '/nowhere' }, clusterName: 'shop' };
+  expect((await scheduleCredentials(ws, { setup, destination })).secrets).toHaveLength(count);
 });

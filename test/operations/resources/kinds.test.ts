@@ -23,7 +23,8 @@ test.each(KINDS)('the conformance test has a sample of $name', ({ name }) => {
 
 test('each section of the cluster file has a kind that plans, applies and describes it', () => {
   const complete = KINDS.filter(({ schema, plan, apply, describe }) => schema && plan && apply && describe);
-  expect(complete.map(({ schema }) => schema.section)).toEqual(SECTION_KEYS);
+  // The key store belongs to the kind of members.
+  expect(complete.map(({ schema }) => schema.section)).toEqual(SECTION_KEYS.filter((key) => key !== 'store'));
 });
 
 test('each token rule is for a record of a kind', () => {

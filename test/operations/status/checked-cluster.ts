@@ -32,7 +32,7 @@ export function observe({
   };
   const context = checkContext({
     ws: { ports: { env: {}, now: () => now }, home: { folder: '/nowhere' }, clusterName: 'shop' },
-    swarm: { cluster, healths: async () => healths },
+    swarm: { cluster, healths: async () => healths, cache: { bootstrapped: [] } },
     status: { ...STATUS, ...status },
     isThorough: false,
   });
@@ -44,5 +44,6 @@ export function observe({
   return findProblems({ ...context, read: async (reader) => fromDocker.get(reader) ?? context.read(reader) }, [
     'backup/off',
     'backup/none',
+    'outdated-key/ssh',
   ]);
 }
