@@ -6,7 +6,7 @@ import { BeltError, cmd, isBeltError } from '../errors.ts';
 import { DESTRUCTIVE } from '../hint.ts';
 import { clusterFiles, LOST_FOLDER } from '../state/cluster.ts';
 import { DEFAULT_CLUSTER, type Home } from '../state/home.ts';
-import { findComposeFolder, listClusters } from '../state/find-home.ts';
+import { clusterFileIn, findComposeFolder, listClusters } from '../state/find-home.ts';
 import {
   clusterAt,
   deploymentTarget,
@@ -15,6 +15,8 @@ import {
   rememberTarget,
 } from '../state/known-projects.ts';
 import type { Workspace } from '../workspace/workspace.ts';
+import { mayNameStore } from '../workspace/key-store-port.ts';
+import { readConfig } from '../workspace/read-config.ts';
 
 const LISTED_MAX = 10;
 
@@ -45,7 +47,7 @@ export async function findInOtherProjects(
   const found = candidatesFor(ws, requested);
   const chosen =
     found.length > 1 ? (await import('../workspace/current-folder.ts')).currentFolder(ws, found) : found[0];
-  if (chosen === undefined) return null;
+  if (chosen === undefined || (!requested.includes('/') && hasOwnStore(ws))) return null;
   if (found.some(({ id }) => id !== chosen.id))
     throw new BeltError('usage', `Several of your clusters are named ${requested}:${describe(found)}`, {
       hint: { commands: [cmd`belt --cluster ${chosen.folder} ls`], text: 'Pass one of these folders to --cluster.' },
@@ -53,6 +55,13 @@ export async function findInOtherProjects(
 
   reportProject(ws, chosen);
   return { home: chosen.home, cluster: chosen.name };
+}
+
+/** Such a checkout gets its cluster from the store. Another project's cluster of that name may be a different one. */
+function hasOwnStore({ home, ports }: Workspace): boolean {
+  const found = clusterFileIn(path.dirname(home.folder));
+  const file = found === null ? null : readConfig(found, ports.cwd);
+  return file !== null && mayNameStore(file);
 }
 
 /** The Compose project around the working directory, if it has no cluster of its own. */

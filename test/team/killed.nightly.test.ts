@@ -67,8 +67,9 @@ test("a member's removal", LONG, async () => {
     const before = await currentKeys();
 
     team.file.members[`guest${write}`] = undefined;
-    isKilled = await killAt(write, 'apply --yes --revert');
-    await team.job('admin', 'apply --yes --revert');
+    const { digest } = JSON.parse((await team.job('review', 'plan --revert --json')).stdout);
+    isKilled = await killAt(write, `apply --yes --revert --expect ${digest}`);
+    await team.job('admin', `apply --yes --revert --expect ${digest}`);
 
     expect((await currentKeys()).map((key, at) => key === before[at])).toEqual([false, false, false]);
     expect((await team.checkout('review').belt('plan --detailed-exitcode')).code).toBe(0);

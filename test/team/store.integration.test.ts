@@ -1,5 +1,5 @@
 /** A store that is added later, shared by two writers, unreachable, forged or rolled back. Real agents. */
-import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
@@ -145,6 +145,26 @@ test('a store that was rolled back changes nothing, and a current folder repairs
   expect((await owner.done('ls')).stderr).toContain('has lost revision');
   await owner.done('apply --yes');
   await team.job('ci', 'exec node1 -- true');
+});
+
+test('a checkout with another store never uses the cluster of another project', SLOW, async () => {
+  const staging = team.checkout('admin');
+  mkdirSync(`${team.root}/staging`);
+  staging.pull({ ...team.file, store: `${team.root}/staging` });
+  const more = { HOME: path.join(owner.folder, 'home') };
+
+  expect((await staging.belt('rm node1 --dry-run --cluster shop', { more })).code).not.toBe(0);
+  expect((await staging.belt('apply --yes')).stderr).toContain('Check the value of store');
+});
+
+test('a store that has moved sends old checkouts away', SLOW, async () => {
+  const outdated = team.checkout('ci');
+  team.file.store = `${team.root}/staging`;
+  owner.pull();
+  await owner.done('apply --yes');
+
+  await team.job('ci', 'exec node1 -- true');
+  expect((await outdated.belt('apply --yes')).stderr).toContain('The store has moved');
 });
 
 test('the only member who has used the store can be removed by one who never has', SLOW, async () => {

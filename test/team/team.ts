@@ -65,9 +65,12 @@ export async function startTeam({ topology = '3/1', workers = 1, usesBucket = tr
     /** Runs the step of a workflow in examples/ci that uses belt, as GitHub's `shell: bash` does. */
     function workflow(name) {
       const { jobs } = parse(readFileSync(new URL(`../../examples/ci/${name}.yml`, import.meta.url), 'utf8'));
-      const step = jobs[name].steps.find((one) => one.env?.BELT_IDENTITY);
+      return shell(jobs[name].steps.find((one) => one.env?.BELT_IDENTITY).run);
+    }
+
+    function shell(script) {
       const more = { PATH: `${path.dirname(BELT)}:${env.PATH}`, GITHUB_STEP_SUMMARY: path.join(folder, 'summary') };
-      return run('bash', ['-eo', 'pipefail', '-c', step.run], { more });
+      return run('bash', ['-eo', 'pipefail', '-c', script], { more });
     }
 
     async function run(program, args, { onSpawn = (_child) => {}, more = {} } = {}) {
@@ -97,7 +100,7 @@ export async function startTeam({ topology = '3/1', workers = 1, usesBucket = tr
       if (result.code !== 0) throw new Error(`${who}: belt ${command} exited with ${result.code}: ${result.stderr}`);
       return result;
     }
-    return { folder, keys: path.join(folder, '.belt/shop'), pull, belt, done, workflow };
+    return { folder, keys: path.join(folder, '.belt/shop'), pull, belt, done, shell, workflow };
   }
 
   const driver = createDriver({ home: machines, ssh_port: 2222 });

@@ -144,6 +144,24 @@ step('no key that a former member has copied opens the cluster or a newer backup
   expect((await team.checkout('ci').belt('plan --detailed-exitcode')).code).toBe(0);
 });
 
+step('the script recovers with the current keys from a backup that has retired ones', async () => {
+  const formerFile = { ...team.file, members: { ...team.file.members, bob: team.people.bob.key } };
+  await team.job('ci', 'backup schedule --every off --yes');
+  await team.job('ci', 'backup create');
+  const { stdout: script } = await team.job('ci', 'backup script');
+  await team.job('ci', 'certs rotate --yes');
+  await team.lose();
+
+  const empty = team.checkout('admin');
+  rmSync(path.join(empty.folder, 'belt.cluster.yml'));
+  expect(await empty.shell(script)).toMatchObject({ code: 0 });
+  expect(await readyNodes(team)).toEqual(NODES);
+
+  const outdated = team.checkout('ci');
+  outdated.pull(formerFile);
+  expect(await outdated.belt('apply --yes')).toMatchObject({ code: 5, stderr: expect.stringContaining('--revert') });
+});
+
 step('a removed cluster leaves the key of its backups to its members', async () => {
   await team.job('ci', 'destroy --yes');
   expect(await team.list()).toEqual([]);

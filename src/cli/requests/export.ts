@@ -12,6 +12,7 @@ import { recoveryScript } from '../../operations/backup/recovery-script.ts';
 import type { ExportRequest } from '../../operations/cluster/share-cluster.ts';
 import { hasDestination } from '../../operations/backup-store/destination.ts';
 import { readRestoreInputs } from '../../operations/recovery/restore/restore-inputs.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 
 interface ExportArgs {
   /** `-` for stdout. */
@@ -58,7 +59,7 @@ export async function exportScript(ws: WorkspaceView): Promise<string> {
     const { to, access } = found.destination;
     const storeFlags = access === null ? [] : ['--region', access.region];
     if (access?.endpoint != null) storeFlags.push('--endpoint', access.endpoint);
-    return recoveryScript({ backup, place: to, key: 'backup.key', storeFlags });
+    return recoveryScript({ backup, place: to, key: hasStore(ws) ? null : 'backup.key', storeFlags });
   }
 
   if (found.open === null)

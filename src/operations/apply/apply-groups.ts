@@ -120,7 +120,10 @@ async function planApply(
   const terms = termsOf(plan, ctx);
   show(plan, terms);
   if (ctx.outdated !== undefined && replacesDeclaration(ctx, plan)) throw ctx.outdated;
-  if (request.expect !== undefined) requireExpected(request.expect, plan.digest, { hasChanges: hasChanges(plan) });
+  if (request.expect !== undefined) {
+    const resources = kinds.flatMap(({ changes, onlyResumes }) => (onlyResumes ? [] : changes));
+    requireExpected(request.expect, plan.digest, { hasChanges: hasChanges({ ...plan, resources }) });
+  }
   if (ws.choice.dryRun) return { ctx, plan, runs: [], question: null, acts: [] };
 
   const runs = kindRuns(kinds, hasChanges(plan));
@@ -282,7 +285,8 @@ async function reconcile(
     await withSwarm(leased, leased.cluster(), async (swarm) => {
       await ctx.groupState.refresh(swarm);
       for (const { beforeGroups, input } of runs) await beforeGroups?.({ ...input, ws: leased }, swarm);
-      noteFacts(leased, ctx.facts ?? {});
+      // An earlier file that changes nothing must not make the current one look outdated.
+      if (ctx.outdated === undefined) noteFacts(leased, ctx.facts ?? {});
       await publishFacts(leased, swarm);
       await shareConfig(leased, swarm);
     });

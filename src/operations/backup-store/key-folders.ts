@@ -3,13 +3,14 @@
  * key, new backups go to `DESTINATION/key-ID`. `backup.key` keeps the earlier keys, which open the earlier folders.
  */
 import { gather } from '../../concurrency/fan-out.ts';
-import { isBeltError } from '../../errors.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { REQUEST_CONCURRENCY } from '../../swarm/backups/catalog.ts';
 import { keyIdOf, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { identitiesFor } from './backup-files.ts';
 import { type DestinationChoice, type OpenDestination, openDestination } from './destination.ts';
+import { filesAt } from './store-access.ts';
 
 const baseOf = (to: string): string => to.replace(/\/key-[0-9a-f]{16}$/, '');
 
@@ -22,6 +23,18 @@ export const beside = ({ access }: OpenDestination, location: string, identity?:
   identity,
 });
 
+/** The folders of later keys, newest first. */
+async function laterLocations(ws: WorkspaceView, { to, access }: OpenDestination, cluster: string): Promise<string[]> {
+  const root = await filesAt(ws, baseOf(to), access ?? {});
+  const names = (await root.list('')).flatMap(({ name }) => /^(key-[0-9a-f]{16})\/$/.exec(name)?.[1] ?? []);
+
+  const dated = await gather(names, REQUEST_CONCURRENCY, async (name) => {
+    const owners = await root.list(`${name}/${cluster}/owners`);
+    return owners.length === 0 ? [] : [{ name, since: Math.min(...owners.map(({ storedAt }) => storedAt)) }];
+  });
+  return dated.toSorted((a, b) => b.since - a.since).map(({ name }) => `${baseOf(to)}/${name}`);
+}
+
 /** The folders of this destination that the key file opens, newest key first. They include `opened`. */
 export async function foldersOfKeys(
   ws: WorkspaceView,
@@ -29,9 +42,16 @@ export async function foldersOfKeys(
   { identity, location }: DestinationChoice,
 ): Promise<OpenDestination[]> {
   const { keys } = identitiesFor(ws, identity);
-  if (keys.length === 1 || /\/cluster-[0-9a-f]{32}\/?$/.test(location ?? '')) return [opened];
+  // A recipient's own key opens each folder through a copy of that folder's key.
+  const isRecipient = !keys.includes(opened.identities.keys[0] ?? '');
+  if ((keys.length === 1 && !isRecipient) || /\/cluster-[0-9a-f]{32}\/?$/.test(location ?? '')) return [opened];
 
-  const own = await gather(keys, 1, async (key) => [keyLocation(opened.to, await writerKeysOf(key))]);
+  const own = isRecipient
+    ? await laterLocations(ws, opened, opened.store.location.split('/').at(-1) ?? '').catch(
+        // A bucket's policy may only allow the cluster's folder.
+        (error: unknown) => failureIn(error) && [],
+      )
+    : await gather(keys, 1, async (key) => [keyLocation(opened.to, await writerKeysOf(key))]);
   const open = async (to: string): Promise<OpenDestination[]> => {
     if (to === opened.to) return [opened];
     try {

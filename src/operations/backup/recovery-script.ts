@@ -11,8 +11,8 @@ export interface RecoveryScriptInput {
   readonly backup: FullBackup;
   /** The directory or `s3://` prefix that will hold the newest backup. */
   readonly place: string;
-  /** The path of a copy of the backup key. */
-  readonly key: string;
+  /** The path of a copy of the backup key. Null if the members of a store use their own keys. */
+  readonly key: string | null;
   /** Set for a destination of `belt backup`. */
   readonly storeFlags?: readonly string[];
 }
@@ -20,6 +20,13 @@ export interface RecoveryScriptInput {
 /** Keeps text from the backup, which the managers write, on one comment line. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
 const commentText = (text: string): string => text.replaceAll(/[\u0000-\u001f\u007f]+/g, ' ');
+
+const MEMBER_KEY = `key=\${2:-\${XDG_CONFIG_HOME:-$HOME/.config}/belt/identity}
+if [ -z "\${2-}" ] && [ -n "\${BELT_IDENTITY-}" ]; then
+  key=$(mktemp)
+  trap 'rm -f "$key"' EXIT
+  printf '%s\\n' "$BELT_IDENTITY" >"$key"
+fi`;
 
 /** An `sh` script around `belt recover`, which works in an empty directory. It contains no secrets. */
 export function recoveryScript({ backup, place, key, storeFlags }: RecoveryScriptInput): string {
@@ -37,14 +44,14 @@ export function recoveryScript({ backup, place, key, storeFlags }: RecoveryScrip
 #
 # Keep these outside the cluster:
 # - the backups: a directory or an s3:// URL${store};
-# - the backup key, a copy of .belt/${cluster}/backup.key;
+# - ${key === null ? "an operator's own key: KEY, or else BELT_IDENTITY or your identity file" : `the backup key, a copy of .belt/${cluster}/backup.key`};
 # - the credentials for ${commentText(drivers.join(', '))}, set in the environment.
 # If a region is lost, set RELOCATE=LOST=REGION. If your own address has changed, set ALLOW_FROM=me.
 # If your own servers are lost, set ONTO to the new ones, as in ONTO='root@a root@b'.
 # Run the script in an empty directory or in the cluster's project. It is safe to rerun.
 set -eu
 backup=\${1:-${quoted(place)}}
-key=\${2:-${quoted(key)}}
+${key === null ? MEMBER_KEY : `key=\${2:-${quoted(key)}}`}
 
 # These machines are recreated if they no longer exist, with their names and private addresses:
 ${batches(nodes)

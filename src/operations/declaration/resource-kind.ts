@@ -101,6 +101,8 @@ export interface KindPlan {
   readonly configuration?: readonly ConfigChange[];
   /** What the plan's digest covers instead of `changes`, if those depend on the keys or the folder of who plans. */
   readonly terms?: readonly string[];
+  /** The changes only finish what an earlier `apply` has begun, so `--expect` accepts them. */
+  readonly onlyResumes?: boolean;
   /** The differences that `belt apply` cannot remove. */
   readonly waits?: readonly Wait[];
   /** The hourly price of all resources of the kind. */

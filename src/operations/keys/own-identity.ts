@@ -8,8 +8,22 @@ import { userFolder } from '../../files/user-folders.ts';
 import { type Identities, ownIdentities, readIdentities, recipientsOf } from '../../swarm/recovery/backup-keys.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 
-/** From `BELT_IDENTITY`, or else from the user's file, which is created if necessary. Throws `config` and `failed`. */
-export function personalIdentities({ ports: { env } }: WorkspaceView): Promise<Identities> {
+/** The keys of `--identity`, by command. */
+const added = new WeakMap<object, Identities>();
+
+/** Lets the rest of the command use these keys too. */
+export function addIdentities(ws: WorkspaceView, identities: Identities): void {
+  added.set(ws.grants, identities);
+}
+
+/** Throws `config` and `failed`. */
+export async function personalIdentities(ws: WorkspaceView): Promise<Identities> {
+  const own = await configuredIdentities(ws);
+  return { ...own, keys: [...own.keys, ...(added.get(ws.grants)?.keys ?? [])] };
+}
+
+/** From `BELT_IDENTITY`, or else from the user's file, which is created if necessary. */
+function configuredIdentities({ ports: { env } }: WorkspaceView): Promise<Identities> {
   const given = env['BELT_IDENTITY'];
   if (given) return Promise.resolve(readIdentities(given, '$BELT_IDENTITY'));
 

@@ -16,7 +16,7 @@ import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
 import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { STORE_FACT, sharedStore } from '../../workspace/write-keys.ts';
+import { hasStore, STORE_FACT, sharedStore } from '../../workspace/write-keys.ts';
 import { otherKeyError } from '../backup-schedules/cluster-key.ts';
 import { backupKeyIds } from '../backup-schedules/new-key.ts';
 import { sharedKey } from '../backup-store/backup-facts.ts';
@@ -25,12 +25,15 @@ import type { ApplyInput, KindInput, KindPlan, ResourceChange } from '../declara
 import { resolveStore } from '../store/declared-store.ts';
 import { ensureMemberCertificate } from '../store/member-certificate.ts';
 import { leaveStore } from '../store/open-store.ts';
-import { changeStore, fillStore, isBehind } from '../store/save-store.ts';
+import { changeStore, fillStore, isBehind, markMoved } from '../store/save-store.ts';
 import { ownMember, STORE_WAIT_MS, withStore } from '../store/store-client.ts';
-import { removalFor } from './remove-members.ts';
+import { finishRemoval, removalFor } from './remove-members.ts';
 import { ownRecipient } from '../keys/own-identity.ts';
+import { isNotFound } from '../../files/file-store.ts';
+import { cachedDestination, openDestination, shareKey } from '../backup-store/destination.ts';
+import { foldersOfKeys } from '../backup-store/key-folders.ts';
 
-export { finishRemoval, revokeLeavers } from './remove-members.ts';
+export { revokeLeavers } from './remove-members.ts';
 
 const cacheOf = (ws: Workspace): StoreFile | null => readStoreFile(clusterFiles(ws.home, ws.clusterName));
 
@@ -95,12 +98,13 @@ export async function planStore(input: KindInput): Promise<KindPlan> {
       changes.push(changeOf(name, summary));
   }
 
+  const onlyResumes = changes.length === 0;
   const { names = [], certificates = [] } = cached?.removal ?? {};
   if (names.length + certificates.length > 0) {
     const who = (names.length > 0 ? names : certificates).join(', ');
     changes.push(changeOf(who, `finish the removal of ${who}${names.length > 0 ? `: ${ROTATION}` : ''}`));
   }
-  return { changes };
+  return { changes, onlyResumes };
 }
 
 /** A store that lacks a key, or has a retired one, would mislead every member. */
@@ -143,14 +147,16 @@ export async function checkStore(input: ApplyInput): Promise<void> {
 export async function applyStore(input: ApplyInput): Promise<void> {
   const { ws, sections, changes } = input;
   const wanted = wantedStore(input);
+  const former = cacheOf(ws);
   if (changes.own && sections.store === 'off') {
+    if (former !== null) await markMoved(ws, former, 'off');
     leaveStore(ws);
     noteFacts(ws, { [STORE_FACT]: null });
   }
   if (!changes.own || wanted === null) return;
 
   const { to, entry, members } = wanted;
-  const { members: before = {}, removal: pending = null } = cacheOf(ws) ?? {};
+  const { members: before = {}, removal: pending = null } = former ?? {};
   const removal = await removalFor(ws, { before, after: members, pending });
 
   if (await requiresFilling(ws, to)) await fillStore(ws, to, { members, removal });
@@ -159,6 +165,22 @@ export async function applyStore(input: ApplyInput): Promise<void> {
     await changeStore(ws, { members, removal, resigns }, STORE_WAIT_MS.required);
   }
 
+  if (former !== null && former.to !== to) await markMoved(ws, former, entry);
   noteFacts(ws, { [STORE_FACT]: { to: entry, members } });
   await ensureMemberCertificate(ws, (await ownMember(ws, members)).name);
+}
+
+/** Lets each operator's own key open the backups, for a recovery without the store. The next backup repeats this. */
+async function shareBackupKeys(ws: Workspace): Promise<void> {
+  const destination = await openDestination(ws, cachedDestination(ws));
+  for (const folder of await foldersOfKeys(ws, destination, {})) await shareKey(ws, folder, []);
+}
+
+export async function finishStore({ ws, changes }: ApplyInput): Promise<void> {
+  await finishRemoval(ws);
+  if (!changes.own || !hasStore(ws) || !existsSync(ws.cluster().files.backupKey)) return;
+
+  const failure = await shareBackupKeys(ws).catch(failureIn);
+  if (failure !== undefined && !isNotFound(failure))
+    ws.tell('store_problem', `Without the store, a new member's key does not open the backups yet: ${failure.message}`);
 }

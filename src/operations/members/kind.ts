@@ -53,7 +53,7 @@ export const storeMembers: ResourceKind = {
     beforeMachines: async (input) => (isUsed(input) ? (await declared()).applyStore(input) : undefined),
     beforeGroups: async (input, swarm) =>
       isUsed(input) ? (await declared()).revokeLeavers(input.ws, swarm) : undefined,
-    finish: async (input) => (isUsed(input) ? (await declared()).finishRemoval(input.ws) : undefined),
+    finish: async (input) => (isUsed(input) ? (await declared()).finishStore(input) : undefined),
   },
   describe,
   backup: null,

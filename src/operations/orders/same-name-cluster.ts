@@ -7,6 +7,7 @@ import type { ClusterName, ClusterTag, Machine } from '../../machines/machine.ts
 import { type Driver, ListedInPart } from '../../provision/driver.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { mayNameStore } from '../../workspace/key-store-port.ts';
 
 /** Throws `refused` if the cloud has another cluster of this name. `default` is exempt on drivers that cost nothing. */
 export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): Promise<void> {
@@ -21,6 +22,15 @@ export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): 
   if (state !== null && (await listed(driver, { cluster: name, clusterId: state.cluster.id }, ws.signal)).length > 0)
     return;
   const names = compressNames(existing.map((machine) => machine.name));
+  if (ws.choice.declared !== undefined && mayNameStore(ws.choice.declared))
+    throw new BeltError(
+      'refused',
+      `${driver.name} has machines of cluster ${name} (${names}), but its store does not have that cluster. Nothing was changed.`,
+      {
+        hint: 'Check the value of store. To add or move a store, run belt apply in a folder that has the keys: run belt ls there with the previous cluster file first.',
+      },
+    );
+
   const message = `${driver.name} already has a cluster ${name} that was created from another directory: ${names}. Nothing was changed.`;
   throw new BeltError(
     'refused',

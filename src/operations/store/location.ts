@@ -36,7 +36,14 @@ export interface Location {
   readonly restore: ClusterRestore | null;
 }
 
-const STORED_FACTS: readonly string[] = [GENERATION_FACT, KEY_FACT, DESTINATION_FACT, STORE_FACT, RETIRED_FACT];
+const STORED_FACTS: readonly string[] = [
+  GENERATION_FACT,
+  KEY_FACT,
+  DESTINATION_FACT,
+  STORE_FACT,
+  RETIRED_FACT,
+  'cluster-file',
+];
 
 function only<T>(record: Readonly<Record<string, T>>, isKept: (key: string) => boolean): Record<string, T> {
   return Object.fromEntries(Object.entries(record).filter(([key]) => isKept(key)));
@@ -112,7 +119,7 @@ export function locationDigests(location: Location): { readonly location: string
   };
 }
 
-const generationOf = ({ facts, restore }: Location): number =>
+export const generationOf = ({ facts, restore }: Location): number =>
   Math.max(generationIn(facts).number, restore?.generation?.number ?? 0);
 
 const union = (a: readonly string[], b: readonly string[]): string[] => [...new Set([...a, ...b])];

@@ -11,7 +11,7 @@ import path from 'node:path';
 
 import { issuedAt } from '../../certs/identity.ts';
 import { clusterClaim } from '../../config/consent.ts';
-import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { leavingOperators } from '../../planning/members/members.ts';
 import { clusterExists, clusterFiles, viewCluster } from '../../state/cluster.ts';
@@ -24,12 +24,30 @@ import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { cacheFacts } from '../../workspace/facts/learn.ts';
 import type { FileInFolder } from '../../workspace/key-store-port.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { hasStore, sharedStore } from '../../workspace/write-keys.ts';
+import type { Identities } from '../../swarm/recovery/backup-keys.ts';
+import { addIdentities } from '../keys/own-identity.ts';
 import { type Bundle, createFolder, KEY_FILES, readBundle, replaceInFolder } from '../keys/bundle.ts';
-import { type DeclaredStore, initialConfig, readDeclaredStore } from './declared-store.ts';
-import { decodeLocation, folderLocation, type Location, locationDigests, mergeLocations } from './location.ts';
+import { type DeclaredStore, initialConfig, readDeclaredStore, resolveStore } from './declared-store.ts';
+import {
+  decodeLocation,
+  folderLocation,
+  generationOf,
+  type Location,
+  locationDigests,
+  mergeLocations,
+} from './location.ts';
 import { ensureMemberCertificate } from './member-certificate.ts';
 import { hasVouchedForAll, type Revision } from './revision.ts';
-import { changeStore, isBehind, keysDigest, oneAtATime, rolledBack } from './save-store.ts';
+import {
+  changeStore,
+  isBehind,
+  keysDigest,
+  movedError,
+  publicKeysDigest,
+  oneAtATime,
+  rolledBack,
+} from './save-store.ts';
 import { decryptPart, type OwnMember, ownMember, STORE_WAIT_MS, withStore } from './store-client.ts';
 import { requireTrusted } from './trust.ts';
 
@@ -66,7 +84,8 @@ function archiveFolder(ws: Workspace): string {
 function acceptRemoval(ws: Workspace, { head, keys }: Opened): void {
   const { home, clusterName: name } = ws;
   const exists = clusterExists(home, name);
-  if (exists && viewCluster(home, name).cluster.id !== head.clusterId) return;
+  // A folder that never came from the store has another cluster, or has restored this one.
+  if (exists && (!hasStore(ws) || viewCluster(home, name).cluster.id !== head.clusterId)) return;
 
   ensureHome(home);
   if (exists) ws.tell('store_note', `Cluster ${name} was removed. Its folder is now ${archiveFolder(ws)}`);
@@ -129,21 +148,24 @@ async function updateFrom(
 ): Promise<ReturnType<typeof locationDigests> | null> {
   const { folder } = ws.cluster().files;
   const local = readBundle(folder, KEY_FILES);
-  if (cached === null && issuedAt(local.get('ca.crt') ?? '') > issuedAt(keys.get('ca.crt') ?? ''))
-    throw new BeltError('refused', `The store has an older CA than ${folder}`, {
-      hint: {
-        commands: [cmd`belt apply`],
-        text: 'Empty the store first. That command then fills it from this folder.',
-      },
-    });
+  const before = folderLocation(ws);
+  const stored = decodeLocation(await decryptPart(head.location, own));
+
+  // A folder that was recreated without the store may have brought the cluster back with the keys of its backup.
+  const isNewer =
+    issuedAt(local.get('ca.crt') ?? '') > issuedAt(keys.get('ca.crt') ?? '') ||
+    (generationOf(before) > generationOf(stored) && publicKeysDigest(local) !== head.publicKeys);
+  if (cached === null && isNewer)
+    throw new BeltError(
+      'failed',
+      `The cluster now runs with the keys in ${folder}, and the store has others. Delete belt-store/${head.cluster} there, run belt apply here, and rotate the keys.`,
+    );
 
   // A folder from before the store may have the only copy of the backup key.
   const names = keyFilesOf(own).filter((name) => name !== 'backup.key' || keys.has(name));
   for (const name of names) replaceInFolder(folder, name, keys.get(name));
 
-  const before = folderLocation(ws);
   const digests = locationDigests(before);
-  const stored = decodeLocation(await decryptPart(head.location, own));
   const hasNews = cached !== null && digests.managers !== cached.synced.managers;
   const now = ws.ports.now();
   if (head.revision !== cached?.revision)
@@ -178,6 +200,11 @@ async function synchronize(ws: Workspace, to: string, declared: DeclaredStore | 
   if (newest === null) return null;
 
   const { head } = newest;
+  if (head.movedTo !== null) {
+    if (head.movedTo === 'off' && head.signer === cached?.signer) leaveStore(ws);
+    throw movedError(to, head.movedTo);
+  }
+
   const own = await ownMember(ws, head.members);
   const keys = await decryptPart(own.role === 'reader' ? (head.readers[own.name] ?? '') : head.keys, own);
   const opened = { head, own, keys };
@@ -273,6 +300,41 @@ export async function open(base: Workspace, found: FileInFolder | null): Promise
   if (opened.own.role === 'operator') await ensureMemberCertificate(ws, opened.own.name);
   await vouch(ws, opened);
   warnOfPendingRemoval(ws, opened, declared);
+}
+
+/**
+ * For a folder that a backup has recreated outside a checkout. The backup names the store and its members, and the store
+ * may have newer keys than the backup. Throws `refused` if it has, and this user cannot get them.
+ */
+export async function openShared(ws: Workspace, identities: Identities | null): Promise<void> {
+  const shared = sharedStore(ws);
+  if (shared === null || hasStore(ws)) return;
+
+  if (identities !== null) addIdentities(ws, identities);
+  const folder = path.dirname(ws.home.folder);
+  const file = { name: "the backup's members", content: '' };
+  const declared = { file, folder, to: resolveStore(shared.to, folder), members: shared.members };
+  const newest = await readNewest(ws, declared.to, null).catch(failureIn);
+  const head = isBeltError(newest) ? undefined : newest?.head;
+  // The restore of a removed cluster starts over, and its next apply fills the store.
+  if (newest === null || head?.isRemoved || (head && head.clusterId !== ws.cluster().tag.clusterId)) return;
+
+  const synced = (): Promise<Opened | null> => synchronize(ws.with({ dryRun: false }), declared.to, declared);
+  const opened = isBeltError(newest) ? newest : await oneAtATime(synced).catch(failureIn);
+  if (opened === null) return;
+  if (!isBeltError(opened) && opened.own.role === 'operator') return ensureMemberCertificate(ws, opened.own.name);
+
+  const reason = isBeltError(opened) ? opened.message : `${opened.own.name} is a reader`;
+  const own = publicKeysDigest(readBundle(ws.cluster().files.folder, KEY_FILES));
+  if (head?.movedTo === null && head.publicKeys !== own)
+    throw new BeltError(
+      'refused',
+      `The backup has retired keys, and the current ones are in ${declared.to}. ${reason}`,
+      {
+        hint: 'Run the command in a checkout, or with the key of an operator in BELT_IDENTITY.',
+      },
+    );
+  ws.tell('store_problem', `Failed to open the store ${declared.to}, so belt uses the keys in the backup: ${reason}`);
 }
 
 /** Makes the folder the only place of its keys again. The store keeps its revisions. */

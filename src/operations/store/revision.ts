@@ -31,6 +31,10 @@ const Revision = v.object({
   clusterId: v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/)),
   /** The cluster was destroyed or detached. Its keys stay, because they open its backups. */
   isRemoved: v.boolean(),
+  /** The store that has replaced this one, or `off`. */
+  movedTo: v.nullable(v.string()),
+  /** Lets anyone see whether a backup's CA and SSH key are still the current ones. */
+  publicKeys: v.string(),
   /** The codes of each vouching operator for each member, both by public key. */
   vouchers: v.record(v.string(), v.record(v.string(), v.string())),
   /** A bundle for the operators. */

@@ -45,6 +45,9 @@ export const oneAtATime = pLimit(1);
 export const keysDigest = (keys: Bundle): string =>
   hash('sha256', JSON.stringify(KEY_FILES.map((name) => keys.get(name) ?? null)));
 
+export const publicKeysDigest = (keys: Bundle): string =>
+  hash('sha256', JSON.stringify([keys.get('ca.crt')?.trim(), keys.get('ssh_key.pub')?.trim()]));
+
 /** What a new revision changes, apart from the location. */
 export interface StoreChange {
   readonly keys?: KeyChanges;
@@ -55,6 +58,7 @@ export interface StoreChange {
   /** The names of certificates that were revoked. A reader who is still a member gets a new one. */
   readonly revoked?: readonly string[];
   readonly isRemoved?: boolean;
+  readonly movedTo?: string;
 }
 
 const changesKeys = ({ keys, members, removal }: StoreChange): boolean =>
@@ -82,7 +86,7 @@ interface Draft {
   readonly readers: Revision['readers'];
 }
 
-type Parts = Pick<Revision, 'keys' | 'location' | 'readers'>;
+type Parts = Pick<Revision, 'keys' | 'location' | 'readers' | 'publicKeys'>;
 
 /** Encrypts the draft, with a new certificate for each reader who has none. */
 async function encryptDraft(ws: WorkspaceView, draft: Draft): Promise<{ parts: Parts; certificates: string[] }> {
@@ -101,6 +105,7 @@ async function encryptDraft(ws: WorkspaceView, draft: Draft): Promise<{ parts: P
     keys: await encryptPart(ws, keys, operatorKeys(members)),
     location: await encryptPart(ws, encodeLocation(storedPart(location)), allKeys(members)),
     readers,
+    publicKeys: publicKeysDigest(keys),
   };
   return { parts, certificates };
 }
@@ -124,10 +129,21 @@ export const rolledBack = ({ to, revision }: StoreFile): BeltError =>
     hint: { commands: [cmd`belt apply`], text: 'That writes the store again from this folder.' },
   });
 
+export const movedError = (from: string, to: string): BeltError =>
+  new BeltError(
+    'failed',
+    to === 'off' ? `The store ${from} is no longer used` : `The store has moved from ${from} to ${to}`,
+    {
+      hint: 'Get the current cluster file.',
+    },
+  );
+
 /** The newest revision, if this folder may build on it. */
 async function readBase(store: StoreClient, cached: StoreFile, change: StoreChange): Promise<Revision> {
   const head = await store.newest();
   if (head === null || isBehind(head, cached)) throw rolledBack(cached);
+
+  if (head.movedTo !== null) throw movedError(cached.to, head.movedTo);
 
   const hasOtherKeys = head.signer !== cached.signer || (changesKeys(change) && head.keyRevision > cached.keyRevision);
   if (hasOtherKeys || head.isRemoved)
@@ -171,7 +187,7 @@ async function tryAppending(
   const member = await ownMember(ws, head.members);
   if (member.role !== 'operator') throw new BeltError('forbidden', `Member ${member.name} can only read the store`);
 
-  const { members = head.members, removal = head.removal, isRemoved = false } = change;
+  const { members = head.members, removal = head.removal, isRemoved = false, movedTo = null } = change;
   const before = await decryptPart(head.keys, member);
   const keys = withChanges(before, change);
   const own = folderLocation(ws);
@@ -187,8 +203,9 @@ async function tryAppending(
     members,
     removal,
   };
-  const next = { ...head, ...header, ...parts, isRemoved, vouchers: change.resigns ? {} : head.vouchers };
+  const next = { ...head, ...header, ...parts, isRemoved, movedTo, vouchers: change.resigns ? {} : head.vouchers };
   if (!(await store.append({ ...next, vouchers: withVoucher(next, member) }, signingKey))) return false;
+  if (movedTo !== null) return true;
 
   const { files } = ws.cluster();
   noteUnrecorded(files, certificates);
@@ -253,6 +270,15 @@ export async function closeStore(ws: WorkspaceView): Promise<void> {
     ws.tell('store_problem', `Failed to mark the cluster as removed in its store: ${failure.message}`);
 }
 
+/** Keeps old checkouts from using the keys in a former store. That store may be gone, so a failure only warns. */
+export async function markMoved(ws: WorkspaceView, former: StoreFile, movedTo: string): Promise<void> {
+  const mark = async (store: StoreClient): Promise<void> => {
+    while (!(await tryAppending(ws, store, former, { movedTo }))) ws.signal.throwIfAborted();
+  };
+  const failure = await oneAtATime(() => withStore(ws, former.to, STORE_WAIT_MS.optional, mark)).catch(failureIn);
+  if (failure !== undefined) ws.tell('store_problem', `Failed to mark the former store as unused: ${failure.message}`);
+}
+
 /** Writes the folder's keys into a store that is empty, has lost revisions, or only has a removed cluster. */
 export function fillStore(ws: WorkspaceView, to: string, team: Pick<Revision, 'members' | 'removal'>): Promise<void> {
   const { members, removal } = team;
@@ -262,11 +288,12 @@ export function fillStore(ws: WorkspaceView, to: string, team: Pick<Revision, 'm
     const member = await ownMember(ws, members);
     const head = await store.newest();
     const isTaken = (): BeltError =>
-      new BeltError('refused', `Another member has just stored cluster ${tag.cluster} in ${to}`, {
-        hint: { rerun: true },
+      new BeltError('refused', `The store ${to} already has a cluster ${tag.cluster}`, {
+        hint: `Rerun the command if another member has just created it. To replace it, delete belt-store/${tag.cluster} there.`,
       });
 
-    const isFree = head === null || head.isRemoved || (cached?.to === to && isBehind(head, cached));
+    const isUnused = head === null || head.isRemoved || head.movedTo !== null;
+    const isFree = isUnused || (cached?.to === to && isBehind(head, cached));
     if (!isFree) throw isTaken();
     await store.requireExclusiveWrites();
 
@@ -282,7 +309,7 @@ export function fillStore(ws: WorkspaceView, to: string, team: Pick<Revision, 'm
       members,
       removal,
     };
-    const first = { ...tag, ...header, ...parts, isRemoved: false, vouchers: {} };
+    const first = { ...tag, ...header, ...parts, isRemoved: false, movedTo: null, vouchers: {} };
     if (!(await store.append({ ...first, vouchers: withVoucher(first, member) }, signingKey))) throw isTaken();
 
     noteUnrecorded(files, certificates);

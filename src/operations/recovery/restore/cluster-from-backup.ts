@@ -11,7 +11,7 @@ import { clusterExists, clusterFiles, clusterPublicKey } from '../../../state/cl
 import { portableConfig } from '../../../config/portable-config.ts';
 import { CA_PASSPHRASE, operatorName } from '../../../workspace/new-cluster.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
-import type { OpenBackup } from '../../backup-store/backup-files.ts';
+import { identitiesFor, type OpenBackup } from '../../backup-store/backup-files.ts';
 import { retiredText } from '../../backup-store/backup-trust.ts';
 import { ignoreSecrets } from '../../keys/secret-files.ts';
 import { cacheFacts } from '../../../workspace/facts/learn.ts';
@@ -33,6 +33,7 @@ import { emptyState } from '../../../state/state.ts';
 import { encodeState } from '../../../state/state-file.ts';
 import type { ClusterFolder, FullBackup } from '../../../swarm/recovery/backup-archive.ts';
 import { type Bundle, createFolder, readBundle } from '../../keys/bundle.ts';
+import { hasStore, sharedStore } from '../../../workspace/write-keys.ts';
 
 /**
  * Adds the swarm's network kind, which was fixed when the swarm was formed. Existing servers in one network keep `auto`,
@@ -140,8 +141,28 @@ export async function clusterFromBackup(
   ws.tell('cluster_from_backup', `Recreated the folder of cluster ${name} from the backup (CA ${digest})`);
 }
 
-/** The CA and the SSH key come from the newest full backup, so that an older one does not bring back retired keys. */
+/** The keys come from the store if the backup names one, because it may have been taken before a rotation. */
 export async function recreateFolder(
+  ws: Workspace,
+  state: RestoreInputs | OpenBackup,
+  choice: Pick<BackupChoice, 'force' | 'identity'>,
+): Promise<void> {
+  const isNew = !clusterExists(ws.home, ws.clusterName);
+  await recreateFromBackup(ws, state, choice);
+  if (sharedStore(ws) === null || hasStore(ws)) return;
+
+  const { openShared } = await import('../../store/open-store.ts');
+  try {
+    await openShared(ws, choice.identity === undefined ? null : identitiesFor(ws, choice.identity));
+  } catch (error) {
+    // Other commands would use the retired keys in this folder.
+    if (isNew) rmSync(ws.cluster().files.folder, { recursive: true });
+    throw error;
+  }
+}
+
+/** The CA and the SSH key come from the newest full backup, so that an older one does not bring back retired keys. */
+async function recreateFromBackup(
   ws: Workspace,
   state: RestoreInputs | OpenBackup,
   { force, identity }: Pick<BackupChoice, 'force' | 'identity'>,
