@@ -151,10 +151,16 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
   });
 }
 
-/** Revokes every certificate with one of these names. A name without a certificate is no error. */
+/** Revokes the certificates of a store's former members. A name without a certificate is no error. */
 export async function revokeByName(ws: WorkspaceView, swarm: Swarm, names: readonly string[]): Promise<void> {
   const own = ownCertificate(ws.cluster().files).name;
-  await revoke(ws, swarm, await listOperators(swarm), { names: names.filter((name) => name !== own) });
+  const others = names.filter((name) => name !== own);
+
+  // The store has the revocations too, so a backup destination that is down must not hold up the rotations.
+  await revoke(ws, swarm, await listOperators(swarm), { names: others }).catch((error: unknown) => {
+    if (!isBeltError(error, 'partly')) throw error;
+    ws.tell('old_backup', error.message);
+  });
 }
 
 async function revoke(
