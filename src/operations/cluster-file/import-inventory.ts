@@ -3,7 +3,7 @@ import path from 'node:path';
 
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
-import { UnclearManagers } from '../../planning/ansible/choose-roles.ts';
+import { UnclearRoles } from '../../planning/ansible/choose-roles.ts';
 import { InventoryError } from '../../planning/ansible/host-patterns.ts';
 import { type ImportedHosts, importHosts } from '../../planning/ansible/import-hosts.ts';
 import { HOSTS_DRIVER } from '../../planning/groups/providers.ts';
@@ -42,11 +42,21 @@ function managerCount(given: InitOptions): number | undefined {
 const groupsIn = (list: string | undefined): string[] | undefined => list?.split(',').map((name) => name.trim());
 
 /** The command that settles an unclear choice. It keeps the other options. */
-function withManagerGroups(file: string, given: ImportOptions, { groups }: UnclearManagers): ReturnType<typeof cmd> {
-  const managers = groups.length > 0 ? groups.join() : { placeholder: 'group' };
-  const workers = given['worker-group'] === undefined ? [] : ['--worker-group', given['worker-group']];
-  const others = [given.name ?? [], workers].flat();
-  return cmd`belt init ${others} --inventory ${file} --manager-group ${managers}`;
+function withGroups(file: string, given: ImportOptions, unclear: UnclearRoles): ReturnType<typeof cmd> {
+  const argumentOf = (groups: readonly string[]) => (groups.length > 0 ? groups.join() : { placeholder: 'group' });
+  const name = given.name === undefined ? [] : [given.name];
+  const command = cmd`belt init ${name} --inventory ${file} --manager-group ${argumentOf(unclear.managerGroups)}`;
+
+  const workers = groupsIn(given['worker-group']) ?? unclear.workerGroups;
+  return workers === null ? command : cmd`${command} --worker-group ${argumentOf(workers)}`;
+}
+
+/** A hint cannot show the flags if belt has no group to suggest, so the message names them. */
+function flagAdvice(given: ImportOptions, { managerGroups, workerGroups }: UnclearRoles): string {
+  const flags: string[] = [];
+  if (managerGroups.length === 0) flags.push('--manager-group');
+  if (workerGroups?.length === 0 && given['worker-group'] === undefined) flags.push('--worker-group');
+  return flags.length === 0 ? '' : `. Pass ${flags.join(' and ')}.`;
 }
 
 /** Returns the text of the cluster file, and the role of each host. Throws `usage`. */
@@ -73,8 +83,9 @@ export async function importInventory(ws: WorkspaceView, file: string, given: Im
   } catch (cause) {
     if (!(cause instanceof InventoryError) && !isBeltError(cause, 'config')) throw cause;
 
-    const next = cause instanceof UnclearManagers ? withManagerGroups(file, given, cause) : cmd`belt init --help`;
+    const next = cause instanceof UnclearRoles ? withGroups(file, given, cause) : cmd`belt init --help`;
     const hint = { commands: [next], verbatim: true } as const;
-    throw new BeltError('usage', `Cannot import ${file}: ${cause.message}`, { cause, hint });
+    const advice = cause instanceof UnclearRoles ? flagAdvice(given, cause) : '';
+    throw new BeltError('usage', `Cannot import ${file}: ${cause.message}${advice}`, { cause, hint });
   }
 }

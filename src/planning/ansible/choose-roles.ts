@@ -28,13 +28,16 @@ export interface Roles<Host> {
   readonly leftOut: Selection<Host>;
 }
 
-/** The user has to name the managers' groups. `groups` are the likely ones. */
-export class UnclearManagers extends InventoryError {
-  readonly groups: readonly string[];
+/** The user has to name groups. Each list has the likely groups, and is empty if belt can suggest none. */
+export class UnclearRoles extends InventoryError {
+  readonly managerGroups: readonly string[];
+  /** Null if the workers' groups need not be named. */
+  readonly workerGroups: readonly string[] | null;
 
-  constructor(message: string, groups: readonly string[]) {
+  constructor(message: string, managerGroups: readonly string[], workerGroups: readonly string[] | null = null) {
     super(message);
-    this.groups = groups;
+    this.managerGroups = managerGroups;
+    this.workerGroups = workerGroups;
   }
 }
 
@@ -43,8 +46,11 @@ const WORKER = /^(worker|agent|slave|minion)s?$/;
 /** Words that say nothing about a role. A name that has only these is a group of the whole swarm. */
 const SWARM = /^(swarm|docker|cluster|kube|k[38]s|rke2?|node|host|server)s?$/;
 const RANK = /^(primary|secondary|main|first|initial|init|other|additional)$/;
-const OTHER_PURPOSE =
-  /^(bastion|jump|jumphost|gateway|vpn|lb|loadbalancer|haproxy|nfs|storage|workstation|db|database|dbserver|postgres(ql)?|mysql|mariadb)s?$/;
+const DATABASE =
+  /^(db|database|dbserver|pg|pg(sql|bouncer|pool)|psql|postgres(ql)?|patroni|sql|(my|ms)sql|maria(db)?|galera|mongo(db)?|redis|valkey|memcached|cassandra|clickhouse|elastic(search)?|opensearch|kafka|rabbit(mq)?|replica|standby)s?$/;
+const INFRASTRUCTURE =
+  /^(bastion|jump|jumphost|jumpbox|gateway|vpn|lb|loadbalancer|haproxy|nfs|nas|storage|workstation)s?$/;
+const OTHER_PURPOSE = new RegExp(`${DATABASE.source}|${INFRASTRUCTURE.source}`);
 
 const wordsOf = (name: string): string[] =>
   name
@@ -77,8 +83,53 @@ function inGroups<Host extends GroupedHost>(hosts: readonly Host[], groups: read
   };
 }
 
+const isSwarmGroup = (name: string): boolean => means(name, SWARM) && mentions(name, /^(swarm|docker)s?$/);
+
+/** Databases and other clusters have masters too. Such a group only counts if nothing places it outside the swarm. */
+function mayLeadAnotherCluster(group: string, hosts: readonly GroupedHost[], groups: readonly string[]): boolean {
+  if (mentions(group, /^(manager|controlplane|swarm|docker)s?$/)) return false;
+
+  const members = inGroups(hosts, [group]).hosts;
+  if (members.some((host) => host.groups.some(isSwarmGroup))) return false;
+  return (
+    groups.some((name) => isSwarmGroup(name) || means(name, /^(replica|standby)s?$/)) ||
+    members.some((host) => isCalled(host, DATABASE))
+  );
+}
+
+/** The groups whose names have a role and another word, which may be an environment: `prod_workers`. */
+const qualifiedGroups = (groups: readonly string[], role: RegExp): string[] =>
+  groups.filter((name) => mentions(name, role) && !means(name, role) && !mentions(name, OTHER_PURPOSE));
+
+const qualifierOf = (name: string): string =>
+  name
+    .toLowerCase()
+    .split(/[^a-z\d]+/)
+    .filter((word) => ![MANAGER, WORKER, SWARM, RANK].some((pattern) => pattern.test(word)))
+    .join();
+
+/** The groups of workers whose names match those of the managers: `prod_workers` for `prod_managers`. */
+function partnersOf(managerGroups: readonly string[], groups: readonly string[]): string[] {
+  const qualifiers = new Set(managerGroups.map(qualifierOf));
+  return qualifiedGroups(groups, WORKER).filter((name) => qualifiers.has(qualifierOf(name)));
+}
+
+/** Suggests a group only if it is the one candidate, because several may belong to different swarms. */
+function noClearManagers(groups: readonly string[]): UnclearRoles {
+  const message = `No group clearly has the managers. The groups are: ${listed(groups) || 'none'}`;
+  const likely = qualifiedGroups(groups, MANAGER);
+  if (new Set(likely.map(qualifierOf)).size > 1)
+    return new UnclearRoles(message, [], qualifiedGroups(groups, WORKER).length > 0 ? [] : null);
+
+  const partners = partnersOf(likely, groups);
+  return new UnclearRoles(message, likely, partners.length > 0 ? partners : null);
+}
+
 function managerGroupsAmong(hosts: readonly GroupedHost[], groups: readonly string[]): string[] {
-  const named = groups.filter((name) => means(name, MANAGER));
+  const candidates = groups.filter((name) => means(name, MANAGER));
+  const named = candidates.filter((name) => !mayLeadAnotherCluster(name, hosts, groups));
+  if (named.length === 0 && candidates.length > 0) throw noClearManagers(groups);
+
   // k3s calls its managers servers, and its workers agents.
   const hasAgents = groups.some((name) => means(name, /^agents?$/));
   const matching = named.length === 0 && hasAgents ? groups.filter((name) => means(name, /^servers?$/)) : named;
@@ -86,8 +137,7 @@ function managerGroupsAmong(hosts: readonly GroupedHost[], groups: readonly stri
 
   const all = inGroups(hosts, matching).hosts;
   const whole = matching.find((group) => all.every((host) => host.groups.includes(group)));
-  if (whole === undefined)
-    throw new UnclearManagers(`Several groups may be the managers: ${listed(matching)}`, matching);
+  if (whole === undefined) throw new UnclearRoles(`Several groups may be the managers: ${listed(matching)}`, matching);
   return [whole];
 }
 
@@ -97,15 +147,14 @@ function guessManagers<Host extends GroupedHost>(hosts: readonly Host[], groups:
   if (named.length > 0) return { hosts: named, reason: 'their host names' };
 
   const peers = hosts.filter((host) => !isCalled(host, OTHER_PURPOSE));
-  if (new Set(peers.map((host) => host.groups.join())).size !== 1) {
-    const likely = groups.filter((name) => mentions(name, MANAGER) && !mentions(name, OTHER_PURPOSE));
-    throw new UnclearManagers(`No group clearly has the managers. The groups are: ${listed(groups) || 'none'}`, likely);
-  }
+  if (new Set(peers.map((host) => host.groups.join())).size !== 1) throw noClearManagers(groups);
   return {
     hosts: peers.slice(0, peers.length < 3 ? 1 : 3),
     reason: 'the first hosts, because no group has the managers',
   };
 }
+
+const OTHER_HOSTS = 'the other hosts, because no group has the workers';
 
 function chooseWorkers<Host extends GroupedHost>(hosts: readonly Host[], groups: readonly string[]): Selection<Host> {
   const named = groups.filter((name) => means(name, WORKER));
@@ -115,7 +164,26 @@ function chooseWorkers<Host extends GroupedHost>(hosts: readonly Host[], groups:
   if (whole.length > 0) return inGroups(hosts, whole);
 
   const others = hosts.filter((host) => !isCalled(host, OTHER_PURPOSE));
-  return { hosts: others, reason: 'the other hosts, because no group has the workers' };
+  return { hosts: others, reason: OTHER_HOSTS };
+}
+
+/** Throws {@link UnclearRoles} if the workers that belt has chosen may belong to another swarm. */
+function requireClearWorkers(
+  workers: Selection<GroupedHost>,
+  managerGroups: readonly string[],
+  groups: readonly string[],
+): void {
+  const ofManagers = qualifiedGroups(groups, MANAGER);
+  const own = new Set(managerGroups.filter((name) => ofManagers.includes(name)).map(qualifierOf));
+  const ofRoles = [...ofManagers, ...qualifiedGroups(groups, WORKER)];
+
+  const isOfAnotherSwarm = (name: string): boolean => own.size > 0 && !own.has(qualifierOf(name));
+  const isIgnored = (name: string): boolean => workers.reason === OTHER_HOSTS && mentions(name, WORKER);
+  const doubtful = new Set(ofRoles.filter((name) => isOfAnotherSwarm(name) || isIgnored(name)));
+  if (!workers.hosts.some((host) => host.groups.some((group) => doubtful.has(group)))) return;
+
+  const message = `No group clearly has the workers. The groups are: ${listed(groups)}`;
+  throw new UnclearRoles(message, managerGroups, partnersOf(managerGroups, groups));
 }
 
 function requireGroups(named: readonly string[], groups: readonly string[]): void {
@@ -126,7 +194,7 @@ function requireGroups(named: readonly string[], groups: readonly string[]): voi
     );
 }
 
-/** Throws {@link UnclearManagers} where belt would have to guess who holds the CA key. */
+/** Throws {@link UnclearRoles} where belt would have to guess who holds the CA key, or which swarm a host is in. */
 export function chooseRoles<Host extends GroupedHost>(hosts: readonly Host[], request: RoleRequest): Roles<Host> {
   const groups = [...new Set(hosts.flatMap((host) => host.groups))];
   requireGroups([...(request.managerGroups ?? []), ...(request.workerGroups ?? [])], groups);
@@ -139,6 +207,8 @@ export function chooseRoles<Host extends GroupedHost>(hosts: readonly Host[], re
       ? inGroups(hosts, managerGroups)
       : guessManagers(isOfSwarm ? workers.hosts : hosts, groups);
 
+  if (request.workerGroups === undefined) requireClearWorkers(workers, managerGroups, groups);
+
   const nodes = new Set([...candidates.hosts, ...workers.hosts]);
   const count = request.managerCount ?? candidates.hosts.length;
   if (count > nodes.size) throw new InventoryError(`It has only ${nodes.size} hosts for ${count} managers`);
@@ -147,7 +217,7 @@ export function chooseRoles<Host extends GroupedHost>(hosts: readonly Host[], re
   const named = new Set(request.managerGroups === undefined ? [] : candidates.hosts);
   const worker = managers.find((host) => !named.has(host) && isCalled(host, WORKER));
   if (worker !== undefined)
-    throw new UnclearManagers(`${worker.name} would be a manager, but the inventory calls it a worker`, managerGroups);
+    throw new UnclearRoles(`${worker.name} would be a manager, but the inventory calls it a worker`, managerGroups);
 
   const isResized = count !== candidates.hosts.length;
   return {

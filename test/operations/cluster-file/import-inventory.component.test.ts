@@ -155,6 +155,9 @@ test.for([
   ['[managers] m1 [web] w1 [lb] front', 'm1 / w1'],
   ['[lb] front [swarm] h1 h2 h3 h4', 'h[1:3] / h4'],
   ['bastion h1 h2 h3 localhost', 'h[1:3] / '],
+  ['pg-main redis1 mysql1 app1 app2 app3', 'app[1:3] / '],
+  ['[master] m1 [nodes] n1', 'm1 / n1'],
+  ['[master] m1 [docker] m1 w1', 'm1 / w1'],
   ['worker1 worker2 manager1', 'manager1 / worker[1:2]'],
 ])('%s has the roles %s', async ([words, roles]) => {
   const { belt, written } = project({ hosts: words.replaceAll(' ', '\n') });
@@ -175,6 +178,30 @@ test.for([
   await belt(/next: belt (.*)/.exec(output)[1]);
   expect(rolesOf(written())).toBe(roles);
 });
+
+test.for([
+  '[master] db1 [replica] db2 [postgres:children] master replica [docker] app1 app2 app3',
+  '[master] x1 [slave] x2 [mysql:children] master slave',
+  '[master] x1 [docker] app1 app2 app3',
+])('%s requires --manager-group, and suggests no group', async (words) => {
+  const { exit, output } = await project({ hosts: words.replaceAll(' ', '\n') }).belt('init --inventory hosts');
+  expect([exit, output]).toEqual([2, expect.stringContaining('Pass --manager-group.')]);
+});
+
+test.for(['', '[swarm:children] staging_managers staging_workers prod_managers prod_workers'])(
+  'never merges two environments %s',
+  async (parent) => {
+    const words = `[staging_managers] sm1 [staging_workers] sw1 [prod_managers] pm1 [prod_workers] pw1 ${parent}`;
+    const { belt, written } = project({ hosts: words.replaceAll(' ', '\n') });
+    const first = await belt('init --inventory hosts');
+    expect(first.output).toContain('Pass --manager-group and --worker-group.\nnext: belt init --help');
+
+    const { exit, output } = await belt('init --inventory hosts --manager-group prod_managers');
+    expect([exit, output]).toEqual([2, expect.stringContaining('--worker-group prod_workers')]);
+    await belt(/next: belt (.*)/.exec(output)[1]);
+    expect(rolesOf(written())).toBe('pm1 / pw1');
+  },
+);
 
 test('merges the names of one host, and skips what it does not require', async () => {
   const { belt, written } = project({
