@@ -8,6 +8,7 @@ import { compareEngines } from './engine-numbers.ts';
 import type { EngineFacts, HostFacts } from './host-facts.ts';
 import type { EngineSpec } from './desired-state.ts';
 import { logDefaults } from './log-defaults.ts';
+import { recordManagedKeys, withoutRemovedKeys } from './managed-keys.ts';
 
 export type ConfigVerdict =
   | { readonly do: 'keep' }
@@ -16,6 +17,8 @@ export type ConfigVerdict =
       readonly do: 'write';
       readonly text: string;
       readonly keys: readonly string[];
+      /** The new content of daemon.json.belt. */
+      readonly managed: Readonly<Record<string, unknown>>;
       readonly method: 'reload' | 'restart' | 'start';
     }
   /** The change requires a restart that the operator has not allowed. */
@@ -93,7 +96,7 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
   if (engine.config === 'damaged') return refuse('/etc/docker/daemon.json is not valid JSON', inspectCommand);
   const current = engine.config ?? {};
   // engine_config may have changed between the machine's first boot and its first bootstrap.
-  const kept = engine.isUnused ? {} : current;
+  const kept = engine.isUnused ? {} : keptConfig(current, engine, spec);
   const desired: Readonly<Record<string, unknown>> = {
     ...kept,
     ...logDefaults(host, kept, spec.config ?? {}),
@@ -132,7 +135,19 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
   const method = applyMethod(engine, keys, current);
   // An empty engine has no container to interrupt, and could no longer move once it has joined.
   if (method === 'restart' && !mayRestart && !movesRoot && !engine.isUnused) return { do: 'wait', keys };
-  return { do: 'write', text: `${JSON.stringify(desired, null, 2)}\n`, keys, method };
+
+  const record = engine.isUnused ? {} : (engine.managed ?? {});
+  const managed = spec.config === undefined ? record : recordManagedKeys(kept, record, spec.config);
+  return { do: 'write', text: `${JSON.stringify(desired, null, 2)}\n`, keys, managed, method };
+}
+
+/** If `engine_config` is omitted as a whole, its former keys keep their values. */
+function keptConfig(
+  current: Readonly<Record<string, unknown>>,
+  { managed }: EngineFacts,
+  { config }: EngineSpec,
+): Readonly<Record<string, unknown>> {
+  return config === undefined ? current : withoutRemovedKeys(current, managed, config);
 }
 
 /** Returns the action that makes the engine apply the changed keys. */

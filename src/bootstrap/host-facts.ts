@@ -30,6 +30,8 @@ export interface EngineFacts {
   readonly running: readonly RunningDaemon[];
   /** The content of /etc/docker/daemon.json, or null if the file does not exist. */
   readonly config: Readonly<Record<string, unknown>> | 'damaged' | null;
+  /** The content of /etc/docker/daemon.json.belt, which lists the keys that came from `engine_config`. */
+  readonly managed?: Readonly<Record<string, unknown>>;
   /** The resolved path of /var/run/docker.sock, or null if it is not a socket. */
   readonly socket: string | null;
   /** The running engine's storage driver; only surveyed where daemon.json sets `data-root`. */
@@ -107,6 +109,11 @@ function surveyReader(values: ReadonlyMap<string, readonly string[]>): SurveyRea
   };
 }
 
+function managedIn(base64: string | undefined): Pick<EngineFacts, 'managed'> {
+  const managed = parseConfig(base64);
+  return managed === null || managed === 'damaged' ? {} : { managed };
+}
+
 const engineIn = ({ all, one, words }: SurveyReader): HostFacts['engine'] => ({
   program: one('engine'),
   client: one('client'),
@@ -117,6 +124,7 @@ const engineIn = ({ all, one, words }: SurveyReader): HostFacts['engine'] => ({
     ...(flags.length > 0 ? { flags } : {}),
   })),
   config: parseConfig(all('engine-config')[0]),
+  ...managedIn(all('engine-managed')[0]),
   socket: one('socket'),
   storageDriver: one('storage-driver'),
   isEmpty: one('engine-empty') === 'yes',

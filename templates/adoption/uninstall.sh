@@ -22,5 +22,5 @@ if [ -e /run/belt-proxy/routes.yml ]; then
 fi
 keep_limits={{keep_limits}}
 [ -n "$keep_limits" ] || rm -f /etc/sysctl.d/60-belt.conf
-rm -rf /var/lib/belt /var/cache/belt /var/cache/belt-restic /opt/belt /etc/belt
+rm -rf /var/lib/belt /var/cache/belt /var/cache/belt-restic /opt/belt /etc/belt /etc/docker/daemon.json.belt
 systemctl daemon-reload

@@ -44,4 +44,7 @@ case {{how}} in
 esac
 rm -f "$file.before"
 cp "$file" "$own.ours"
+# The list of belt's keys is stored beside daemon.json, because a prepared image keeps nothing of /var/lib/belt.
+managed={{managed}}
+if [ -n "$managed" ]; then put "$file.belt" "$managed"; else rm -f "$file.belt"; fi
 finish

@@ -75,6 +75,7 @@ survey_engines() {
   unused=
   if is_engine_unused; then unused=yes && say fact engine-unused yes; fi
   if [ -e /etc/docker/daemon.json ]; then say fact engine-config "$(base64 </etc/docker/daemon.json | tr -d '\n')"; fi
+  if [ -r /etc/docker/daemon.json.belt ]; then say fact engine-managed "$(base64 </etc/docker/daemon.json.belt | tr -d '\n')"; fi
   if [ -S /var/run/docker.sock ] && grep -qs '"data-root"' /etc/docker/daemon.json && systemctl -q is-active docker.service 2>/dev/null; then
     say fact storage-driver "$(timeout 10 docker info --format '{{.Driver}}' 2>/dev/null)"
   fi

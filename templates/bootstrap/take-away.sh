@@ -28,7 +28,7 @@ fi
 sed -i '/^# belt: machine_proxy$/,+3d' /etc/environment 2>/dev/null
 rm -rf /opt/belt /etc/belt "$belt" /var/cache/belt /etc/systemd/system/belt-agent.service /etc/systemd/system/belt-mesh.service \
   /etc/systemd/system/belt-mesh.service.d /etc/systemd/system/docker.service.d/belt-proxy.conf /etc/sysctl.d/60-belt.conf \
-  /etc/apt/apt.conf.d/52belt-engine /var/cache/belt-restic
+  /etc/apt/apt.conf.d/52belt-engine /var/cache/belt-restic /etc/docker/daemon.json.belt
 rmdir /etc/systemd/system/docker.service.d 2>/dev/null
 systemctl daemon-reload 2>/dev/null
 [ "$config" = keep ] || systemctl reload docker.service 2>/dev/null

@@ -134,3 +134,34 @@ test.each<[Record<string, unknown>, string | null]>([
 ])('engine_config %j', (config, problem) => {
   expect(safeParse(EngineConfig, config).issues?.[0].message ?? null).toBe(problem);
 });
+
+describe('a key that leaves engine_config', () => {
+  const fact = (name, value) => `${name} ${Buffer.from(JSON.stringify(value)).toString('base64')}`;
+
+  /** The facts of a host whose own file was `own`, after belt has applied `config`. */
+  function applied(own, config, edits = {}) {
+    const { host } = hostFacts([...DOCKER_IO, file(own)]);
+    const { text, managed } = evaluateConfig(host, { kind: 'docker', version: '', installUrl: '', config }, [], true);
+    return [...DOCKER_IO, file({ ...JSON.parse(text), ...edits }), fact('engine-managed', managed)];
+  }
+
+  test.each([
+    ['is reloaded as its default', applied({}, MIRROR), 'reload {"registry-mirrors":[]}'],
+    ['is deleted', applied({ bip: '172.26.0.1/16' }, { mtu: 1400 }), 'restart {"bip":"172.26.0.1/16"}'],
+    ["returns to the host's value", applied({ mtu: 1300 }, { mtu: 1400 }), 'restart {"mtu":1300}'],
+    ['leaves the logs rotated', applied({}, LOGS), `restart {${ROTATION}}`],
+    ['stays if it was edited since', applied({}, { mtu: 1400 }, { mtu: 1350, debug: true }), 'keep'],
+    [
+      'stays if the host had that value',
+      applied({ mtu: 1400 }, { mtu: 1400, debug: true }),
+      'reload {"mtu":1400,"debug":false}',
+    ],
+  ])('%s', (_title, lines, verdict) => {
+    expect(evaluate(lines, {}, true)).toBe(verdict);
+  });
+
+  test('waits for a restart, and stays if engine_config is omitted as a whole', () => {
+    expect(evaluate(applied({}, { mtu: 1400 }), {})).toBe('wait for mtu');
+    expect(evaluate(applied({}, { mtu: 1400 }), undefined)).toBe('keep');
+  });
+});

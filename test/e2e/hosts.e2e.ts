@@ -278,15 +278,16 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
     const engineInfo = async (format: string): Promise<string> =>
       (await belt(`--host mg1 docker info --format '{{${format}}}'`)).stdout.trim();
     await belt(`exec mg1 -- 'mkdir -p /etc/docker; echo "{\\"log-opts\\":{\\"max-size\\":\\"5m\\"}}" >${file}'`);
-    configure({ 'registry-mirrors': ['http://10.9.9.9:5000'] });
+    const mirrors = { 'registry-mirrors': ['http://10.9.9.9:5000'] };
+    configure(mirrors);
     expect((await belt('bootstrap mg1')).code).toBe(0);
     expect(await engineInfo('.RegistryConfig.Mirrors')).toBe('[http://10.9.9.9:5000/]');
-    configure({ 'log-driver': 'local' });
+    configure({ ...mirrors, 'log-driver': 'local' });
     expect((await belt('bootstrap mg1')).stderr).toMatch(/log-driver in engine_config requires a restart/);
     expect(await engineInfo('.LoggingDriver')).toBe('json-file');
     expect((await belt('bootstrap --restart-engine mg1')).code).toBe(0);
     expect(await engineInfo('.LoggingDriver')).toBe('local');
-    configure({ 'storage-driver': 'nonsense' });
+    configure({ ...mirrors, 'log-driver': 'local', 'storage-driver': 'nonsense' });
     expect((await belt('bootstrap --restart-engine mg1')).stderr).toMatch(/rejected engine_config: .*nonsense/);
     expect(await engineInfo('.LoggingDriver')).toBe('local');
     expect(JSON.parse((await belt(`exec mg1 -- cat ${file}`)).stdout)).toEqual({

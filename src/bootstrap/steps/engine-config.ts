@@ -23,7 +23,9 @@ export const engineConfig: BootstrapStep = {
   },
 };
 
-export function configDeed({ text, method }: Extract<ConfigVerdict, { do: 'write' }>): Deed {
+export function configDeed({ text, managed, method }: Extract<ConfigVerdict, { do: 'write' }>): Deed {
   const bytes = Buffer.from(text);
-  return { script: renderShell('bootstrap/engine-config.sh', { length: bytes.length, how: method }), payload: [bytes] };
+  const record = Object.keys(managed).length === 0 ? '' : JSON.stringify(managed);
+  const script = renderShell('bootstrap/engine-config.sh', { length: bytes.length, how: method, managed: record });
+  return { script, payload: [bytes] };
 }

@@ -1,5 +1,6 @@
 /** Compares the nodes with the settings that a bootstrap applies, such as `engine_config`, and applies them. */
 import { hash } from 'node:crypto';
+import { existsSync } from 'node:fs';
 
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import { type BeltError, failureIn, isBeltError, type Outcome } from '../../errors.ts';
@@ -58,6 +59,8 @@ interface Comparison {
   readonly unchecked: readonly string[];
   /** The nodes whose engine is from other packages than `engine` names. */
   readonly sourceWaits: readonly Wait[];
+  /** When the newest node joined. */
+  readonly joinedAt: string | undefined;
 }
 
 async function runSteps(
@@ -106,18 +109,38 @@ async function compareSources(ws: Workspace, names: readonly string[]): Promise<
   return [waitForCommand(why, ['swarm', 'upgrade', '--engine', version, range])];
 }
 
-/** Null if the nodes had these settings when they were last compared. */
-async function compare(ws: Workspace, swarm: Swarm): Promise<Comparison | null> {
-  const { digest } = await machineSettingsRecord.value(swarm);
-  if (digest === (await digestOf(ws))) return null;
+/** A bootstrap skips keys of `engine_config` where Docker already runs, so a node may join without them. */
+async function checksNewNodes(ws: Workspace): Promise<boolean> {
+  return (await ws.settings()).top.engine_config !== undefined && existsSync(ws.cluster().files.sshKey);
+}
 
-  const { nodes } = await swarm.cluster('cluster.nodes', {});
+/** Null if the nodes had these settings when they were last compared, and no new node may lack them. */
+async function compare(ws: Workspace, swarm: Swarm): Promise<Comparison | null> {
+  const { digest, joinedAt: comparedUntil = '' } = await machineSettingsRecord.value(swarm);
+  const isChanged = digest !== (await digestOf(ws));
+  const checksNew = await checksNewNodes(ws);
+  if (!isChanged && !checksNew) return null;
+
+  const { nodes: all } = await swarm.cluster('cluster.nodes', {});
+  const joined = checksNew ? all.filter((node) => node.engine === 'docker' && node.joinedAt > comparedUntil) : [];
+  if (!isChanged && joined.length === 0) return null;
+
+  const nodes = isChanged ? all : joined;
+  const steps = isChanged ? await stepsSince(ws, digest) : [];
+  const allSteps = joined.length > 0 ? [...new Set([...steps, 'engine-config'])] : steps;
+
   const ready = nodes.filter(isAgentReady).map(({ name }) => name);
-  const unchecked = nodes.flatMap((node) => (isAgentReady(node) ? [] : node.name));
-  const steps = await stepsSince(ws, digest);
-  const outcomes = await runSteps(ws.with({ dryRun: true }), steps, ready);
   const engines = nodes.flatMap((node) => (isAgentReady(node) && node.engine === 'docker' ? node.name : []));
-  return { steps, outcomes, unchecked, sourceWaits: await compareSources(ws, engines) };
+  return {
+    steps: allSteps,
+    outcomes: await runSteps(ws.with({ dryRun: true }), allSteps, ready),
+    unchecked: nodes.flatMap((node) => (isAgentReady(node) ? [] : node.name)),
+    sourceWaits: isChanged ? await compareSources(ws, engines) : [],
+    joinedAt: all
+      .map(({ joinedAt }) => joinedAt)
+      .sort()
+      .at(-1),
+  };
 }
 
 /** The machines by each text that `textsOf` returns for them. */
@@ -200,7 +223,7 @@ export async function applyMachineSettings(ws: Workspace, swarm: Swarm): Promise
 
   if (waitsOf(comparison).length > 0) return;
   const digest = await digestOf(ws);
-  await machineSettingsRecord.update(swarm, () => ({ digest }));
+  await machineSettingsRecord.update(swarm, () => ({ digest, joinedAt: comparison.joinedAt }));
 }
 
 export async function remainingSettings(ws: Workspace): Promise<readonly Wait[]> {

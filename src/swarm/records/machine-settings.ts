@@ -3,8 +3,14 @@ import * as v from 'valibot';
 
 import { ClusterRecord } from './cluster-record.ts';
 
-export const machineSettingsRecord: ClusterRecord<{ readonly digest: string }> = new ClusterRecord(
+interface ComparedSettings {
+  readonly digest: string;
+  /** When the newest of the compared nodes joined, ISO 8601. */
+  readonly joinedAt?: string | undefined;
+}
+
+export const machineSettingsRecord: ClusterRecord<ComparedSettings> = new ClusterRecord<ComparedSettings>(
   'machine-settings',
-  v.object({ digest: v.string() }),
+  v.object({ digest: v.string(), joinedAt: v.optional(v.string()) }),
   { empty: { digest: '' } },
 );
