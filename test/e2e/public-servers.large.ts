@@ -138,6 +138,51 @@ withSite('without the mesh:', ['a', 'b', 'c'], (site, user) => {
   });
 });
 
+withSite('drift:', ['a', 'b'], (site, user) => {
+  const declare = (config) => site.declare(['a', 'b'], { network: 'private', engine_config: config });
+
+  test('apply restores flushed rules, and takes back a key of engine_config', async () => {
+    declare({ labels: ['zone=x'], debug: true });
+    await user.belt('apply --yes');
+    await site.on('b', 'iptables -t mangle -F; iptables -t mangle -X');
+    expect(await user.tried('plan --detailed-exitcode')).toMatchObject({ code: 6 });
+    expect(await site.on('b', 'docker info -f {{.Labels}}')).toBe('[zone=x]');
+
+    declare({ debug: true });
+    await user.belt('apply --yes');
+    await site.expectClosed('stranger', ['b']);
+    expect(await site.on('b', 'docker info -f {{.Labels}}')).toBe('[]');
+    await user.belt('plan --detailed-exitcode');
+  });
+
+  test('a server that leaves is shut out, and differs if it returns without a key of engine_config', async () => {
+    declare({ debug: true, 'log-opts': { 'max-size': '50m' } });
+    expect(await user.tried('apply --yes')).toMatchObject({ code: 3 });
+    await user.belt('bootstrap --restart-engine a b');
+    await user.belt('apply --yes');
+
+    await user.belt('swarm leave b --yes');
+    await site.expectClosed('b', ['a']);
+    await user.belt('network apply');
+
+    expect(await user.tried('apply --yes')).toMatchObject({ code: 3, stderr: expect.stringContaining('log-opts') });
+    expect(await user.tried('plan --detailed-exitcode')).toMatchObject({ code: 6 });
+  });
+});
+
+withSite('leaving the mesh:', ['a', 'b'], (site, user) => {
+  test("refuses to leave the mesh while a server's firewall blocks Docker's ports", async () => {
+    site.declare(['a', 'b']);
+    await user.belt('apply --yes');
+    await site.on('b', 'iptables -I INPUT -i eth0 -p tcp -m multiport --dports 2377,7946 -j DROP');
+
+    const refused = await user.tried('network migrate private --yes --allow-quorum-loss');
+    expect(refused).toMatchObject({ code: 5, stderr: expect.stringMatching(/a cannot reach b .*2377\/tcp, 7946/) });
+    expect(refused.stderr).not.toContain('b cannot reach a');
+    expect((await site.json('swarm status')).network).toMatchObject({ kind: 'mesh', phase: 'used' });
+  });
+});
+
 withSite('one server grows:', ['a', 'b'], (site, user) => {
   async function startOnOneServer() {
     await user.belt(`swarm adopt --yes ${site.login('a')}`);

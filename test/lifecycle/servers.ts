@@ -60,6 +60,13 @@ export const SERVER_EVENTS = {
     clock.after(40_000, () => world.setPower(machine, true));
     simulation.rebooted = clock.sleep(60_000);
   },
+  'flush-rules': ({ world }, { name }) => Object.assign(world.named(name), { hostRules: null }),
+  'expect-rules': ({ world, ledger }, { names, members }) => {
+    for (const name of names) {
+      const found = world.named(name).hostRules?.members.join(' ');
+      if (found !== members) ledger.fail('membership', `The firewall of ${name} admits ${found}, not ${members}`);
+    }
+  },
   'rack-servers': ({ world }, { count }) => Array.from({ length: count }, () => newServer(world, 'new')),
   'publish-security-update': ({ world }, { names }) => Object.assign(world, { unpatched: names }),
   'add-servers': async (simulation, { role, count, faults }) => {

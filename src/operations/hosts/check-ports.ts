@@ -8,12 +8,14 @@ import { lookUpIpv4 } from '../../ssh/lookup.ts';
 import type { NamedHost } from '../../planning/adoption/host-entry.ts';
 import {
   describeClosed,
+  directFlows,
   type JoinFlow,
   type JoinLayout,
   joinFlows,
   nodePorts,
   plannedMachine,
 } from '../../planning/network/join-ports.ts';
+import { swarmPorts } from '../../planning/network/members.ts';
 import { ownAddress } from '../../planning/network/reach.ts';
 import {
   type HostQuestion,
@@ -101,10 +103,21 @@ export async function machinesFor(ws: WorkspaceView, entries: readonly NamedHost
 /** Lets each machine try its connections. A machine that cannot be asked is left out, and the join reports it. */
 export async function findClosedPorts(ws: WorkspaceView, check: PortCheck): Promise<Findings> {
   const { peerings } = networkSettings(await ws.settings());
-  const flows = joinFlows({ ...check, peerings });
+  const { closed, hosts } = await tryFlows(ws, joinFlows({ ...check, peerings }), check.logins);
+
+  // belt's own rules admit a newcomer just before its join.
+  const isPending = ({ to, port }: JoinFlow): boolean =>
+    port === SWARM_PORT && hosts.get(to.name)?.isRestricted === true;
+  return { closed: closed.filter((flow) => !isPending(flow)), hosts };
+}
+
+async function tryFlows(
+  ws: WorkspaceView,
+  flows: readonly JoinFlow[],
+  logins?: PortCheck['logins'],
+): Promise<Findings> {
   const machines = [...new Set(flows.flatMap(({ from, to }) => [from, to]))];
-  const shellOf = (machine: Machine): HostShell =>
-    check.logins?.get(machine.name)?.login.shell ?? machineShell(ws, machine);
+  const shellOf = (machine: Machine): HostShell => logins?.get(machine.name)?.login.shell ?? machineShell(ws, machine);
 
   const outcomes = await onHosts(ws, machines, (machine) =>
     inspectHost(shellOf(machine), { probes: flows.filter(({ from }) => from === machine) }),
@@ -112,11 +125,35 @@ export async function findClosedPorts(ws: WorkspaceView, check: PortCheck): Prom
   const found = outcomes.filter((one) => one.ok);
   const closed = new Set(found.flatMap(({ value }) => value.closed));
   const hosts = new Map(found.map(({ name, value }) => [name, value]));
+  return { closed: flows.filter((flow) => closed.has(flow)), hosts };
+}
 
-  // belt's own rules admit a newcomer just before its join.
-  const isPending = ({ to, port }: JoinFlow): boolean =>
-    port === SWARM_PORT && hosts.get(to.name)?.isRestricted === true;
-  return { closed: flows.filter((flow) => closed.has(flow) && !isPending(flow)), hosts };
+/**
+ * Returns the refusal of a migration out of the mesh, or null if the servers reach Docker's ports on each other. The mesh's
+ * own rules must have been lifted, and belt's rules must restrict the ports, because the advice opens them to every address.
+ */
+export async function findDirectRefusal(ws: WorkspaceView, servers: readonly Machine[]): Promise<BeltError | null> {
+  const [hub, ...others] = servers;
+  const { rules, selectors } = networkSettings(await ws.settings());
+  // Only a server's agent knows which address another selector stands for.
+  if (hub === undefined || (selectors.advertise ?? 'private') !== 'private') return null;
+
+  const { closed, hosts } = await ws.during('look', 'checking the ports', null, () =>
+    tryFlows(ws, directFlows(hub, others)),
+  );
+  if (closed.length === 0) return null;
+
+  const ports = swarmPorts(rules.dataPathPort);
+  const commands = [...new Set(closed.map(({ to }) => to))].flatMap((machine) => {
+    const firewall = hosts.get(machine.name)?.firewall ?? null;
+    return firewall === null ? [] : [openingCommand(machine, { firewall, ports })];
+  });
+  return new BeltError('refused', `${describeClosed(closed).slice(0, LISTED_MAX).join('.\n')}. No node was moved.`, {
+    hint: {
+      commands: allOf(commands),
+      text: `Open ${ports.join(', ')} between all nodes, in their own firewalls and in your provider's. Then rerun the command.`,
+    },
+  });
 }
 
 /** The ports that the nodes of this check open to each other. */

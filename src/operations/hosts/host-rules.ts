@@ -185,6 +185,56 @@ export async function findOutdatedRules(ws: WorkspaceView, swarm: Swarm): Promis
   };
 }
 
+interface ServerRules {
+  /** One outcome for each running server. */
+  readonly read: readonly Outcome<InstalledRules>[];
+  /** What every server should have. */
+  readonly rules: HostRules;
+  /** Docker did not list its nodes, so the rules may admit former ones. */
+  readonly isWidened: boolean;
+}
+
+async function readServers(ws: WorkspaceView, swarm: Swarm, members: Members): Promise<ServerRules> {
+  const { rows, machines, running } = members;
+  const [read, listed] = await together(onServers(ws, running, readRules), readDockerNodes(swarm).catch(failureIn));
+  // Docker may require the update to regain its quorum. Without its list, no address can be dropped.
+  const others = isBeltError(listed)
+    ? (await readSample(ws, members)).flatMap((one) => one.members)
+    : dockerAddresses(listed, new Set(rows.map(({ dockerId }) => dockerId)));
+  const rules = await rulesFor(ws, [
+    ...machines.flatMap(recordedAddresses),
+    ...valuesOf(read).flatMap(({ addresses }) => addresses),
+    ...others,
+  ]);
+  return { read, rules, isWidened: isBeltError(listed) };
+}
+
+export interface AlteredRules {
+  /** The servers whose rules were flushed, removed or edited. */
+  readonly altered: readonly string[];
+  /** The running servers that did not answer. */
+  readonly unread: readonly string[];
+}
+
+/** Logs in to the servers of a swarm that has rules, and compares the rules that they have loaded. */
+export async function findAlteredRules(ws: WorkspaceView, swarm: Swarm): Promise<AlteredRules> {
+  const [record, isMesh, members] = await Promise.all([
+    hostRulesRecord.value(swarm),
+    isInMesh(swarm),
+    readMembers(ws, swarm),
+  ]);
+  if (record.digest === null || isMesh) return { altered: [], unread: [] };
+
+  const { read, rules, isWidened } = await readServers(ws, swarm, members);
+  const unread = read.flatMap(({ ok, name }) => (ok ? [] : name));
+
+  // The members include each server's own addresses, so they are only known if every server has answered.
+  const areMembersKnown = !isWidened && unread.length + members.down.length === 0;
+  const differs = ({ digest }: InstalledRules): boolean =>
+    areMembersKnown ? digest !== digestOf(rules) : digest === null;
+  return { altered: read.flatMap((one) => (one.ok && differs(one.value) ? one.name : [])), unread };
+}
+
 /** `follow` trusts the record, `repair` compares every server, and `install` also gives rules to a swarm that has none. */
 type SyncMode = 'follow' | 'repair' | 'install';
 
@@ -207,25 +257,15 @@ export async function syncHostRules(ws: WorkspaceView, swarm: Swarm, mode: SyncM
   const members = await readMembers(ws, swarm);
   if (members.running.length === 0 || !(await isDue(ws, swarm, members, mode))) return [];
 
-  const { rows, machines, running, down } = members;
-  const [read, listed] = await together(onServers(ws, running, readRules), readDockerNodes(swarm).catch(failureIn));
-  // Docker may require the update to regain its quorum. Without its list, no address can be dropped.
-  const others = isBeltError(listed)
-    ? (await readSample(ws, members)).flatMap((one) => one.members)
-    : dockerAddresses(listed, new Set(rows.map(({ dockerId }) => dockerId)));
-  const rules = await rulesFor(ws, [
-    ...machines.flatMap(recordedAddresses),
-    ...valuesOf(read).flatMap(({ addresses }) => addresses),
-    ...others,
-  ]);
-
+  const { rows, running, down } = members;
+  const { read, rules, isWidened } = await readServers(ws, swarm, members);
   const wanted = digestOf(rules);
   const outdated = running.filter((_, at) => read[at]?.ok === true && read[at].value.digest !== wanted);
   const written = await write(ws, outdated, rules);
 
   const failures = [...read, ...written].filter(({ ok }) => !ok);
   const behind = compressNames([...down, ...failures].map(({ name }) => name));
-  const digest = isBeltError(listed) ? WIDENED : await membersDigest(ws, members);
+  const digest = isWidened ? WIDENED : await membersDigest(ws, members);
   await hostRulesRecord.merge(swarm, () => ({ digest, behind }), ws.signal);
 
   // A new leader does not know yet which nodes are down.

@@ -6,7 +6,7 @@ import { BeltError } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { MESH_PORT } from '../../net/ports.ts';
-import { meshProbes } from '../../planning/network/join-ports.ts';
+import { meshProbes, nodePorts } from '../../planning/network/join-ports.ts';
 import { compressNames } from '../../range/compress.ts';
 import { type HostShell, inspectHost } from '../../swarm/adoption/inspect-host.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
@@ -31,6 +31,8 @@ interface ClosedMeshPorts {
 }
 
 const PORT = `${MESH_PORT}/udp`;
+/** A firewall that blocks the mesh's port usually blocks the others too, so the advice opens them all. */
+const NODE_PORTS = nodePorts({ mesh: true, dataPathPort: null });
 const SCRIPT_MS = 30_000;
 
 const shellOf = (ws: WorkspaceView, { logins }: MeshPortCheck, machine: Machine): HostShell =>
@@ -87,7 +89,7 @@ async function refusal(
   const inspected = await onHosts(ws, silent, (server) => inspectHost(shellOf(ws, check, server)));
   const commands = silent.flatMap((server, at) => {
     const firewall = inspected[at]?.ok === true ? inspected[at].value.firewall : null;
-    const opening = { firewall, ports: [PORT], usesMesh: true, login: check.logins?.get(server.name) };
+    const opening = { firewall, ports: NODE_PORTS, usesMesh: true, login: check.logins?.get(server.name) };
     return firewall === null ? [] : [openingCommand(server, opening)];
   });
   return new BeltError(
@@ -96,7 +98,7 @@ async function refusal(
     {
       hint: {
         commands: allOf(commands),
-        text: `Open ${PORT} in the servers' own firewalls and in your provider's, and rerun the command. ${otherwise}`,
+        text: `Open ${NODE_PORTS.join(', ')} in the servers' own firewalls and in your provider's, and rerun the command. ${otherwise}`,
       },
     },
   );

@@ -79,15 +79,14 @@ function runningNodes({ swarm }: SwarmAccess, { state }: StateStore): Machine[] 
   return Object.values(state.machines).filter(({ name, status }) => nodes.has(name) && status !== 'off');
 }
 
-/** Nodes that were removed while off have a revoked certificate until they rejoin, so they need no managers. */
+/** A former node has no agent or a revoked certificate, and requires no managers until it rejoins. */
 async function withoutRemovedNodes(swarm: SwarmAccess['swarm'], outcomes: readonly Outcome[]): Promise<Outcome[]> {
-  const isRefused = (one: Outcome): boolean => !one.ok && one.error.code === 'certificate';
-  if (!outcomes.some(isRefused)) return [...outcomes];
+  if (outcomes.every(({ ok }) => ok)) return [...outcomes];
   const { nodes } = await swarm.cluster('cluster.nodes', {}).catch((error: unknown) => {
     if (!isBeltError(error)) throw error;
     return { nodes: null };
   });
-  return outcomes.filter((one) => !isRefused(one) || nodes === null || nodes.some(({ name }) => name === one.name));
+  return outcomes.filter((one) => one.ok || nodes === null || nodes.some(({ name }) => name === one.name));
 }
 
 /** How long machines that were just started may take to accept connections, ms. */

@@ -1,6 +1,6 @@
 /** Probes every planned network flow from the cluster's machines. */
-import { isBeltError } from '../../errors.ts';
-import { planProbes, withoutSecondaryFailures } from '../../planning/network/probes.ts';
+import { failureIn, isBeltError } from '../../errors.ts';
+import { planLeavingProbes, planProbes, withoutSecondaryFailures } from '../../planning/network/probes.ts';
 import { checkNetwork, type CheckReport } from '../../swarm/network/network-check.ts';
 import { readNetwork } from '../../swarm/network/read-network.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -17,14 +17,29 @@ export async function checkFlows(ws: WorkspaceView): Promise<CheckReport & { rea
   return withSwarm(ws, cluster, async (swarm) => {
     const nodeAddresses = plan.kind === 'mesh' ? await meshAddresses(swarm) : undefined;
     const { mtu } = await readNetwork(swarm, plan, ws.signal);
-    const probes = planProbes(places, peerings, rules.dataPathPort, mtu.path, plan.kind, nodeAddresses);
+    const isLeaving = plan.kind === 'mesh' && (await isLeavingMesh(swarm));
+    const leaving = new Set(isLeaving ? planLeavingProbes(places, peerings, rules.dataPathPort, mtu.path) : []);
+    const probes = [
+      ...planProbes(places, peerings, rules.dataPathPort, mtu.path, plan.kind, nodeAddresses),
+      ...leaving,
+    ];
     const senders = new Set(probes.map(({ from }) => from)).size;
     const report = await ws.during('check', 'checking connectivity', senders, (onProgress) =>
       checkNetwork(swarm, probes, ws.signal, (done, failed) => onProgress({ done, failed })),
     );
     ws.signal.throwIfAborted();
-    return { ...report, results: withoutSecondaryFailures(report.results), senders };
+
+    // An engine that has not moved yet may listen only on its mesh address.
+    const results = report.results.filter(
+      ({ probe, verdict }) => !leaving.has(probe) || verdict.closedBy !== 'no listener',
+    );
+    return { ...report, results: withoutSecondaryFailures(results), senders };
   });
+}
+
+async function isLeavingMesh(swarm: Pick<Swarm, 'cluster'>): Promise<boolean> {
+  const status = await swarm.cluster('cluster.status', {}).catch(failureIn);
+  return !isBeltError(status) && status.network.phase === 'leaving';
 }
 
 /** Mesh addresses by node. Empty if the managers are unreachable; the other flows are still probed. */

@@ -63,7 +63,13 @@ async function planClouds({ ws, unavailable }: KindInput): Promise<KindPlan> {
 async function plan(input: KindInput): Promise<KindPlan> {
   const clouds = await planClouds(input);
   if (!hasSwarmOnServers(input.ws)) return clouds;
-  return { ...clouds, changes: [...clouds.changes, ...(await (await servers()).planServerRules(input.ws))] };
+
+  const own = await (await servers()).planServerRules(input.ws);
+  return {
+    changes: [...clouds.changes, ...own.changes],
+    terms: [...(clouds.terms ?? []), ...(own.terms ?? [])],
+    waits: [...(clouds.waits ?? []), ...(own.waits ?? [])],
+  };
 }
 
 async function check({ ws, unavailable, changes }: ApplyInput): Promise<void> {
@@ -74,6 +80,12 @@ async function check({ ws, unavailable, changes }: ApplyInput): Promise<void> {
 
 async function followNodes(ws: Workspace, swarm: Swarm): Promise<void> {
   if (hasServers(swarm)) await (await import('../hosts/host-rules.ts')).syncHostRules(ws, swarm);
+}
+
+/** The record does not show rules that were altered on a server, so a planned change compares every server. */
+async function afterGroups({ ws, changes }: ApplyInput, swarm: Swarm): Promise<void> {
+  if (!hasServers(swarm)) return;
+  await (await import('../hosts/host-rules.ts')).syncHostRules(ws, swarm, changes.own ? 'repair' : 'follow');
 }
 
 /** Changes the regions that answer. {@link remaining} reports the others. */
@@ -97,7 +109,7 @@ export const firewallRules: ResourceKind = {
   records: [hostRulesRecord],
   plan,
   // The clouds' rules change last, because they may block this computer.
-  apply: { check, afterGroups: ({ ws }, swarm) => followNodes(ws, swarm), finish, remaining },
+  apply: { check, afterGroups, finish, remaining },
   describe: null,
   backup: { omits: [hostRulesRecord] },
   restore: null,

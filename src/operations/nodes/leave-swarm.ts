@@ -27,6 +27,7 @@ import { guardForeignSwarm } from '../hosts/foreign-swarm.ts';
 import { endWithPreview } from '../preview.ts';
 import { beforeRemoval } from '../declaration/kind-hooks.ts';
 import { keepImages } from '../images/keep-images.ts';
+import { afterNodesChangedIfLed } from '../lifecycle/nodes-changed.ts';
 
 /** Throws `unknown_machine` if a name is neither a machine nor a node. */
 function previewLeave(ws: Workspace, names: readonly string[], options: EvacuationOptions): Promise<Preview> {
@@ -47,7 +48,12 @@ export async function leaveSwarm(
 
   await confirmLeave(ws, names, options);
   await holdServices(ws, await inspectMachines(ws, names), true);
-  const action = () => withLease(ws, (leased) => leave(leased, names, options), { allowWithoutQuorum: true });
+  const leaveLeased = async (leased: Workspace): Promise<Outcome<Left>[]> => {
+    const outcomes = await leave(leased, names, options);
+    if (outcomes.some(({ ok }) => ok)) await afterNodesChangedIfLed(leased);
+    return outcomes;
+  };
+  const action = () => withLease(ws, leaveLeased, { allowWithoutQuorum: true });
   return withHooks(ws, { leave: names }, action, (outcomes) => outcomeError(outcomes, 'removed from the swarm'));
 }
 

@@ -33,7 +33,8 @@ import {
 import { restoreAvailability, healthBaseline, previouslyDrained } from './upgrade-actions.ts';
 import { AGENT_STEPS } from './pending-changes.ts';
 import { parseParallel, awaitRecovery } from './upgrade-nodes.ts';
-import { syncHostRules } from '../hosts/host-rules.ts';
+import { findDirectRefusal } from '../hosts/check-ports.ts';
+import { serversAmong, syncHostRules } from '../hosts/host-rules.ts';
 import { requireMeshPort } from '../hosts/mesh-port.ts';
 
 /** The bootstrap steps that a machine needs for the migration. */
@@ -119,13 +120,34 @@ async function prepare(
   const actions = actionsOf(ws, context, target, failing);
   const warnings = steps.length === 0 ? [] : baselineWarnings(failing);
   const atStart = async (): Promise<void> => {
-    const [hub, ...others] = await machinesOf(ws, open.store, names);
-    // Docker's ports are open outside the mesh from the first step on.
-    if (to === 'private') await syncHostRules(ws, access.swarm, 'install');
-    else if (hub !== undefined && network.kind !== 'mesh') await requireMeshPort(ws, { hub, others });
+    const machines = await machinesOf(ws, open.store, names);
+    const [hub, ...others] = machines;
+    if (to === 'private') {
+      // Docker's ports are open outside the mesh from the first step on.
+      await syncHostRules(ws, access.swarm, 'install');
+      if (network.kind === 'mesh') await requireDirectPorts(ws, target, machines, network.phase ?? 'used');
+    } else if (hub !== undefined && network.kind !== 'mesh') await requireMeshPort(ws, { hub, others });
   };
   const keeps = keptBaseline(failing);
   return { action, subject: names, keeps, steps, fleet, warnings, question: null, actions, atStart };
+}
+
+/** The mesh's own rules hide whether a server's firewall admits Docker's ports, so they are lifted for the test. */
+async function requireDirectPorts(
+  ws: Workspace,
+  target: MigrationTarget,
+  machines: readonly Machine[],
+  phase: MeshPhase,
+): Promise<void> {
+  const servers = await serversAmong(ws, machines);
+  if (servers.length < 2) return;
+
+  if (phase === 'used') await setPhase(target, 'leaving');
+  const refusal = await findDirectRefusal(ws, servers);
+  if (refusal === null) return;
+
+  if (phase === 'used') await setPhase(target, phase);
+  throw refusal;
 }
 
 const machinesOf = (ws: Workspace, store: StateStore, names: readonly string[]): Promise<readonly Machine[]> =>

@@ -85,6 +85,15 @@ export function joinFlows({ managers, newcomers, areManagers, operators, peering
   return flows;
 }
 
+/** Docker's TCP connections outside the mesh, from `hub` to each of the others and back. Any node may be promoted. */
+export function directFlows(hub: Machine, others: readonly Machine[]): JoinFlow[] {
+  const between = (from: Machine, to: Machine): JoinFlow[] => {
+    const host = ownAddress(to);
+    return host === null ? [] : [SWARM_PORT, GOSSIP_PORT].map((port) => ({ from, to, host, port }));
+  };
+  return others.flatMap((other) => [...between(hub, other), ...between(other, hub)]);
+}
+
 /** One line for each pair of machines and address, such as `b cannot reach a at 10.0.0.1 on 2377/tcp, 2378/tcp`. */
 export function describeClosed(closed: readonly JoinFlow[]): string[] {
   const pairs = Map.groupBy(closed, ({ from, to, host }) => `${from.name} cannot reach ${to.name} at ${host}`);

@@ -96,6 +96,17 @@ export function planProbes(
   });
 }
 
+/** Plans the probes of Docker's own ports, which a swarm also requires while it leaves the mesh. */
+export function planLeavingProbes(
+  places: readonly Place[],
+  peerings: Peerings,
+  dataPathPort: number,
+  mtu: number,
+): Probe[] {
+  const probes = planProbes(places, peerings, dataPathPort, mtu, 'private');
+  return probes.filter(({ port }) => port === SWARM_PORT || port === GOSSIP_PORT);
+}
+
 /** Plans the probes without a mesh. `ring` holds the other nodes with engines, starting at the next one. */
 function directProbes(from: Place, managers: readonly Place[], ring: readonly Place[], plan: ProbePlan): Probe[] {
   const isConnectedTo = (to: Place): boolean =>

@@ -350,6 +350,18 @@ const ONTO = `${RESTORE} --timeout 30s --allow-data-loss --onto`;
 
 /** These run on the `generic` driver. */
 export const SERVER_STORIES = {
+  'the firewalls close to a server that leaves': [
+    ok('swarm leave node2'),
+    { do: 'expect-rules', names: ['mg0', 'node1'], members: '10.0.0.1 10.0.0.2' },
+    ok('network apply', '!node2'),
+  ],
+  'apply restores flushed firewall rules': [
+    { do: 'flush-rules', name: 'node1' },
+    run('plan --detailed-exitcode', 6, 'Firewall on node1'),
+    ok('apply'),
+    { do: 'expect-rules', names: ['node1'], members: '10.0.0.1 10.0.0.2 10.0.0.3' },
+    ok('plan --detailed-exitcode', 'matches'),
+  ],
   'doctor reports a security update of the engine': [
     setUp({ do: 'publish-security-update', names: ['node1'] }),
     run('doctor --fail-on warning', 1, 'security update of runc', 'belt swarm upgrade --os node1'),
