@@ -1,7 +1,7 @@
 /** All managers destroyed, and the swarm gone on from a backup, line by line as one would type it. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, globSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
+import { cpSync, existsSync, globSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 
@@ -114,6 +114,8 @@ test('comes back from an empty folder with a backup and its key', { timeout: 240
   const line = 'backup restore --yes --from safe --identity my.key --create';
   // The cluster is there with all that is known of its machines, or is not: a repeat would look no further.
   expect((await other.dieOn(line, 'state.json')).signal).toBe('SIGKILL');
+  expect(existsSync(path.join(other.folder, '.belt/default'))).toBe(false);
+  expect((await other.dieOn(line, 'default')).signal).toBe('SIGKILL');
   const { machines, hostKeys } = readState(path.join(other.folder, '.belt/default/state.json'));
   for (const known of [machines, hostKeys])
     expect(Object.keys(known).toSorted()).toEqual(['mg1', 'node1', 'node2', 'node3']);
