@@ -15,7 +15,7 @@ interface EngineIssue {
   readonly problem: string;
 }
 
-/** To add a bug, add a row here and in docs/guides/engines.md. */
+/** To add a bug, add a row. Its warning names the affected version and the one with the fix. */
 const ISSUES: readonly EngineIssue[] = [
   {
     affected: [['0', '23']],
