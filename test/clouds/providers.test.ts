@@ -13,7 +13,7 @@ test('plans the example of the guide', async () => {
     cli.remove();
     await Promise.all(clouds.map(({ close }) => close()));
   });
-  const guide = readFileSync(new URL('../../docs/guides/several-providers.md', import.meta.url), 'utf8');
+  const guide = readFileSync(new URL('../../docs/guides/clouds.md', import.meta.url), 'utf8');
   writeFileSync(path.join(cli.folder, 'belt.cluster.yml'), /```yaml\n(.*?)```/s.exec(guide)[1]);
   const { exit, stdout, stderr } = await cli.belt('plan');
   expect(exit, stderr).toBe(0);
