@@ -9,7 +9,7 @@ import { type Entry, type Network, OPERATOR, PUBLIC_BLOCK, type PublicAddresses 
 const OFFICE = { name: 'office', block: '10.20.0.0/16', mtu: 1500, proxy: null } as const;
 const DOMAIN = 'lab.example';
 
-/** The rules that docs/guides/networking.md requires for a self-managed firewall. */
+/** The rules that docs/guides/network.md requires for a self-managed firewall. */
 const INBOUND_RULES: readonly Entry[] = [
   ...[22, 2376, 2378].map((port) => entry('tcp', port, OPERATOR)),
   ...[2377, 2378, 7946].map((port) => entry('tcp', port, PUBLIC_BLOCK)),
