@@ -240,7 +240,7 @@ describe.skipIf(skipReason !== null)('logs', { timeout: 900_000 }, () => {
   });
 
   test("journald: the guide's recipe sends a service's lines to systemd-journal-remote", async () => {
-    const guide = readFileSync(new URL('../../docs/guides/logs.md', import.meta.url), 'utf8');
+    const guide = readFileSync(new URL('../../docs/guides/monitoring.md', import.meta.url), 'utf8');
     const { engine_config: config, groups } = parse(/```yaml\n(engine_config[^`]+)/.exec(guide)[1]);
     const { packages, files, setup } = groups.web;
     const node = await worker();
