@@ -21,7 +21,7 @@ const IMAGE = 'belt-test-databases';
 const DEPLOY = 'deploy --yes --healthy-for 1s';
 const NODES = ['mg0', 'node1'];
 
-const GUIDE = readFileSync(new URL('../../docs/guides/backup-and-recovery.md', import.meta.url), 'utf8');
+const GUIDE = readFileSync(new URL('../../docs/guides/backups.md', import.meta.url), 'utf8');
 const RECIPES = parse(/```yaml\n([^`]*belt\.backup\.load[^`]*)```/.exec(GUIDE)[1]).services;
 
 const SERVICES = [

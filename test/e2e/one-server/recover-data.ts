@@ -1,4 +1,4 @@
-/** The tasks of docs/guides/recover-data.md, on PostgreSQL. */
+/** The restores of docs/guides/backups.md, on PostgreSQL. */
 import { copyFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 

@@ -68,7 +68,7 @@ describe.skipIf(spawnSync('restic', ['version']).status !== 0)('restic through t
   });
 
   test('plain restic opens the repository with the password that the guide derives', () => {
-    const guide = readFileSync(new URL('../../../docs/reference/backups.md', import.meta.url), 'utf8');
+    const guide = readFileSync(new URL('../../../docs/guides/backups.md', import.meta.url), 'utf8');
     const [lines] = /^hmac\(\).*\n.*\n.*\n/m.exec(guide);
     const script = `repository=${PLACE}\n${lines}restic --no-cache --no-lock -r store/$repository dump ${target.snapshot} /_data/log`;
     expect(execFileSync('sh', ['-c', script], { cwd: folder, encoding: 'utf8' })).toBe('paused');
