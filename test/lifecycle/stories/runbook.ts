@@ -13,6 +13,7 @@ const SITUATIONS = {
   'One command': { cause: destroy('node1'), rows: 1 },
   'A node is dead': { cause: [{ do: 'power-off', node: 'node3' }], rows: 2 },
   'A node with data is dead': { cause: destroy('node1'), rows: 1 },
+  'Quorum is lost': { cause: destroy('mg0', 'mg1'), rows: 2 },
   'A region is dead': { cause: [{ do: 'lose-regions', regions: ['fra1'] }], rows: 1 },
   'Everything is lost': { cause: [lose()], rows: 1 },
   'Your computer is lost': { cause: [{ do: 'lose-computer' }], rows: 2 },
@@ -47,4 +48,8 @@ function storyOf(section) {
   return [`runbook: ${title}`, steps];
 }
 
-export const RUNBOOK_STORIES = Object.fromEntries(PAGE.split('\n## ').slice(1).map(storyOf));
+const SECTIONS = PAGE.split('\n## ').filter((section) => section.includes('```console'));
+export const RUNBOOK_STORIES = Object.fromEntries(SECTIONS.map(storyOf));
+
+for (const title of Object.keys(SITUATIONS))
+  if (!(`runbook: ${title}` in RUNBOOK_STORIES)) throw new Error(`The runbook shows no commands for "${title}"`);
