@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 
 import { driverBlocks } from '../drivers/registry.ts';
-import { CLASSES, classOfKey } from '../src/config/classes.ts';
+import { classOfKey } from '../src/config/classes.ts';
 import { ERROR_CODES } from '../src/errors.ts';
-import { exampleDescriptions } from './schemas.ts';
+import { CONFIG_KEYS, exampleDescriptions } from './schemas.ts';
 
 const read = (file: string): string => readFileSync(new URL(`../${file}`, import.meta.url), 'utf8');
 
@@ -25,12 +25,11 @@ export function errorsPage(): string {
   const advice = new Map([...page.matchAll(/^\| `(\w+)` \|.* \| (.+) \|$/gm)].map(([, code, text]) => [code, text]));
   const rows = Object.entries(ERROR_CODES).map(([code, { meaning, exit, retryable }]) => [
     `\`${code}\``,
+    retryable ? `${exit}, retryable` : String(exit),
     capitalized(meaning),
-    String(exit),
-    retryable ? 'yes' : 'no',
     advice.get(code) ?? 'TODO',
   ]);
-  const headings = ['Code', 'Meaning', 'Exit code', 'Retryable', 'What to do'];
+  const headings = ['Code', 'Exit code', 'Meaning', 'What to do'];
   return page.slice(0, page.indexOf('| Code |')) + table(headings, rows).join('\n');
 }
 
@@ -48,35 +47,67 @@ const prose = (text = ''): string => text.replaceAll(/\$([A-Z][A-Z0-9_]+)/g, '`$
 
 const OVERRIDE = 'Overrides the top-level key for this driver.';
 
-/** Describes one key. Long examples, and those of switches, are left to `.belt.yml.example`. */
+/** A default says more than an example, and a credential or a switch needs none. */
+function showsExample(description: string, example: unknown, kind: string): boolean {
+  if (example === undefined || typeof example === 'boolean' || kind !== 'fact') return false;
+  return !/default|such as| or auto/i.test(description) && code(example) !== '`[]`' && code(example).length <= 32;
+}
+
 function keyItem(key: string, { description, default: fallback }: Schema, example: unknown, kind = 'fact'): string {
   const parts = [
     kind === 'fact' ? `- ${code(key)}:` : `- ${code(key)} (${kind}):`,
     prose(description).replace(/[^.]$/, '$&.'),
   ];
-  const isUseful = example !== undefined && typeof example !== 'boolean' && code(example).length <= 32;
 
   if (fallback !== undefined) parts.push(`Default: ${code(fallback)}`);
-  else if (isUseful) parts.push(`Example: ${code(example)}`);
+  else if (showsExample(description ?? '', example, kind)) parts.push(`Example: ${code(example)}`);
   return parts.join(' ');
 }
 
-/** Lists the keys of a block. Those that only override a top-level key share one item. */
-function keyList(properties: Schema['properties'] = {}, examples: Values = {}, prefix = ''): string[] {
-  const all = Object.entries(properties);
-  const overrides = all.filter(([, { description }]) => description === OVERRIDE).map(([key]) => code(key));
-  const items = all
-    .filter(([, { description }]) => description !== OVERRIDE)
-    .map(([key, schema]) => keyItem(key, schema, examples[key], classOfKey(prefix + key) ?? undefined));
+/** A description that only repeats the key's name and lists its variables. */
+const ONLY_VARIABLES = /^[^.(,:]+ (\([$\w, ]+\))\.$/;
 
-  if (overrides.length > 0) items.push(`- ${overrides.join(', ')}: Override the top-level keys.`);
-  return [...items, ''];
+function keyItems(properties: Schema['properties'] = {}, examples: Values = {}, prefix = ''): string[] {
+  const items: string[] = [];
+  const credentials: string[] = [];
+  for (const [key, schema] of Object.entries(properties)) {
+    const kind = classOfKey(prefix + key);
+    const variables = ONLY_VARIABLES.exec(schema.description ?? '')?.[1];
+    if (kind === 'credential' && variables !== undefined) credentials.push(`${code(key)} ${prose(variables)}`);
+    else if (schema.description !== OVERRIDE) items.push(keyItem(key, schema, examples[key], kind));
+  }
+
+  if (credentials.length > 0) items.push(`- Credentials: ${credentials.join(', ')}`);
+  return items;
 }
 
-function classSentences(classes: Readonly<Record<string, string>>): string {
-  return [...Map.groupBy(Object.keys(classes), (key) => classes[key])]
-    .map(([kind, keys]) => `Class ${kind}: ${keys.map(code).join(', ')}.`)
-    .join(' ');
+/** Lists the drivers' blocks. A key that means the same in several blocks is described once, before them. */
+function driverSections(drivers: readonly string[], keys: Required<Schema>['properties'], values: Values): string[] {
+  const descriptions = exampleDescriptions(CONFIG_KEYS);
+  // A block inserted below another driver's comment takes that comment, which leaves the other driver without one.
+  const undescribed = drivers.filter((name) => !descriptions.has(name));
+  if (undescribed.length > 0) throw new Error(`config-keys.yml has no comment above ${undescribed.join(', ')}`);
+
+  const itemsOf = (name: string): string[] => keyItems(keys[name]?.properties, values[name] as Values, `${name}.`);
+  const driversWith = (item: string): string[] => drivers.filter((name) => itemsOf(name).includes(item));
+  const isCommon = (item: string): boolean => driversWith(item).length > 1 && !/^- `(ssh_user|image)`/.test(item);
+  const common = [...new Set(drivers.flatMap(itemsOf))].filter(isCommon);
+
+  const overrides = drivers.flatMap((name) =>
+    Object.entries(keys[name]?.properties ?? {}).flatMap(([key, one]) => (one.description === OVERRIDE ? key : [])),
+  );
+  return [
+    '## Keys of several drivers\n',
+    `A cloud's block can override ${[...new Set(overrides)].map(code).join(', ')}.\n`,
+    ...common.map((item) => `${item} (${driversWith(item).join(', ')})`),
+    '',
+    ...drivers.flatMap((name) => [
+      `## ${name}\n`,
+      `${descriptions.get(name)}\n`,
+      ...itemsOf(name).filter((item) => !isCommon(item)),
+      '',
+    ]),
+  ];
 }
 
 /** Picks the first form of a key that has several, and does the same for the keys inside. */
@@ -96,97 +127,64 @@ function nestedItems({ properties = {} }: Schema, prefix: string): string[] {
 
 const CONFIGURATION_INTRO = `# Configuration
 
-belt reads each key from the first of these sources that sets it:
+belt reads each key from the first of these sources that sets it. \`belt cluster config\` shows the result.
 
 1. Flags
 2. Environment variables: \`BELT_REGION\` for \`region\`, \`BELT_EC2_REGION\` for \`ec2.region\`, and those listed below
 3. \`.belt/CLUSTER/config.yml\`, which \`belt cluster update KEY=VALUE\` edits
 4. \`.belt.yml\` in the current directory or a parent
 
-A key without a class below is a \`fact\`. It is [stored in the cluster](../guides/sharing.md#shared-settings), whose value replaces an unedited
-one in these files. A \`credential\` or \`preference\` stays on your computer.
-
-\`belt cluster config\` shows the effective values and their sources. \`.belt.yml.example\` in the package has an example
-of every key. belt asks once before it sends credentials to an address from a file; \`belt cluster config --trust\`
-approves such values in advance.
-
-This page is generated from the schemas by \`npm run build:reference\`.
+A key that is marked as a credential or preference stays on your computer. Any other is
+[stored in the cluster](../guides/access.md), whose value replaces an unedited one in these files. belt asks once before
+it sends credentials to an address from a file, which \`belt cluster config --trust\` approves in advance.
 
 ## Other environment variables
 
-| Variable | Effect |
-| --- | --- |
-| \`BELT_CLUSTER\`, \`BELT_HOST\`, \`BELT_DEBUG\` | Like \`--cluster\`, \`--host\` and \`--debug\` |
-| \`BELT_BACKUP_*\` | The [backup store](backups.md#destinations) |
-| \`BELT_CA_PASSPHRASE\` | Encrypts the CA key of a new cluster, and decrypts it afterwards |
-| \`BELT_CONTROLLER\` | Set for hooks that the controller runs on a manager: that manager's name |
-| \`BELT_IDENTITY\` | Your secret age key for a [store](../guides/sharing.md) and for exports (default: \`~/.config/belt/identity\`) |
-| \`BELT_OPERATOR\` | The name in your operator certificate |
-| \`BELT_ADDRESS_ECHO\` | A URL that returns your address, for \`allow_from=me\` |
-| \`BELT_PAGER\` | The pager for long lists, instead of \`PAGER\`. An empty value disables it. |
-| \`BELT_TOKEN\` | A [deploy token](../guides/ci.md) |
-| \`BELT_UPDATE_NOTICE\` | \`no\` disables the check for new releases |
+- \`BELT_CLUSTER\`, \`BELT_HOST\`, \`BELT_DEBUG\`: Like \`--cluster\`, \`--host\` and \`--debug\`.
+- \`BELT_BACKUP_*\`: The [backup store](../guides/backups.md).
+- \`BELT_CA_PASSPHRASE\`: Encrypts the CA key of a new cluster, and decrypts it afterwards.
+- \`BELT_CONTROLLER\`: The manager's name, in hooks that the controller runs.
+- \`BELT_IDENTITY\`: Your secret age key for a store and for exports (default: \`~/.config/belt/identity\`).
+- \`BELT_OPERATOR\`: The name in your operator certificate.
+- \`BELT_ADDRESS_ECHO\`: A URL that returns your address, for \`allow_from=me\`.
+- \`BELT_PAGER\`: The pager for long lists, instead of \`PAGER\`. An empty value disables it.
+- \`BELT_TOKEN\`: A [deploy token](../guides/ci.md).
+- \`BELT_UPDATE_NOTICE\`: \`no\` disables the check for new releases.
 `;
+
+const CLUSTER_FILE_KEYS = ['cluster', 'store', 'members', 'limits', 'prepare', 'backup', 'proxy', 'dns', 'logs'];
+
+function clusterFileSection(keys: Required<Schema>['properties']): string[] {
+  const properties = Object.fromEntries(CLUSTER_FILE_KEYS.map((key) => [key, mappingForm(keys[key] ?? {})]));
+  const entryItems = (key: string): string[] => [...nestedItems(keys[key]?.additionalProperties ?? {}, ''), ''];
+  return [
+    '## Cluster file\n',
+    'A [cluster file](../guides/cluster-file.md) accepts the keys above, except secrets, and these:\n',
+    ...nestedItems({ properties }, ''),
+    '\n`backup: off` ends the schedule, and `limits: {}` removes the limits. Each entry under `groups` accepts:\n',
+    ...entryItems('groups'),
+    'Each entry under [`load_balancers`](../guides/network.md#load-balancers) accepts:\n',
+    ...entryItems('load_balancers'),
+  ];
+}
 
 /** Generates configuration.md from the JSON Schemas of `.belt.yml` and `belt.cluster.yml`. */
 export async function configurationPage(schemaTexts: readonly string[]): Promise<string> {
   const schemas = schemaTexts.map((text) => JSON.parse(text) as Required<Schema> & { title: string });
   const keysOf = (file: string) => schemas.find(({ title }) => title === file)?.properties ?? {};
-  const [
-    keys,
-    {
-      cluster = {},
-      groups = {},
-      limits = {},
-      prepare = {},
-      backup = {},
-      proxy = {},
-      dns = {},
-      logs = {},
-      load_balancers: balancers = {},
-    },
-  ] = [keysOf('.belt.yml'), keysOf('belt.cluster.yml')];
-  const example = read('.belt.yml.example');
-  const values = parse(example.replaceAll(/^# \S.*$|^#/gm, '')) as Values;
-  const descriptions = exampleDescriptions(example);
+  const keys = keysOf('.belt.yml');
+
+  const values = parse(CONFIG_KEYS.replaceAll(/^# \S.*$|^#/gm, '')) as Values;
   const drivers = (await driverBlocks()).map(({ name }) => name);
-  // A block inserted below another driver's comment takes that comment, which leaves the other driver without one.
-  const undescribed = drivers.filter((name) => !descriptions.has(name));
-  if (undescribed.length > 0) throw new Error(`.belt.yml.example has no comment above ${undescribed.join(', ')}`);
-  const hosts = /^# {2}hosts:\n(?:# {4}.*\n)+/m.exec(example)?.[0].replaceAll(/^# {2}/gm, '') ?? '';
+  const hosts = /^# {2}hosts:\n(?:# {4}.*\n)+/m.exec(CONFIG_KEYS)?.[0].replaceAll(/^# {2}/gm, '') ?? '';
   return [
     CONFIGURATION_INTRO,
     '## Top-level keys\n',
-    ...keyList(Object.fromEntries(Object.entries(keys).filter(([key]) => !drivers.includes(key))), values),
-    ...drivers.flatMap((name) => [
-      `## ${name}\n`,
-      `${descriptions.get(name)}\n`,
-      ...keyList(keys[name]?.properties, values[name] as Values, `${name}.`),
-      ...(name === 'generic' ? [`\`\`\`yaml\n${hosts}\`\`\`\n`] : []),
-    ]),
-    '## Cluster file\n',
-    'A [cluster file](../guides/cluster-file.md) accepts the keys above, except secrets, and these:\n',
-    ...nestedItems(
-      {
-        properties: {
-          cluster,
-          limits,
-          prepare,
-          backup: mappingForm(backup),
-          proxy,
-          dns: mappingForm(dns),
-          logs: mappingForm(logs),
-        },
-      },
-      '',
-    ),
-    '\n`backup: off` ends the schedule, and `limits: {}` removes the limits.\n',
-    `${classSentences(CLASSES.clusterFile)}\n`,
-    'Each entry under `groups` accepts:\n',
-    ...nestedItems(groups.additionalProperties ?? {}, ''),
+    ...keyItems(Object.fromEntries(Object.entries(keys).filter(([key]) => !drivers.includes(key))), values),
     '',
-    'Each entry under [`load_balancers`](../guides/networking.md#load-balancers) accepts:\n',
-    ...nestedItems(balancers.additionalProperties ?? {}, ''),
-    '',
+    ...driverSections(drivers, keys, values),
+    'An entry of `generic.hosts` has one of these forms:\n',
+    `\`\`\`yaml\n${hosts}\`\`\`\n`,
+    ...clusterFileSection(keysOf('belt.cluster.yml')),
   ].join('\n');
 }

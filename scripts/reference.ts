@@ -11,21 +11,13 @@ import { ERROR_CODES, EXIT } from '../src/errors.ts';
 import type { CommandEntry } from '../src/cli/args/command.ts';
 import { GLOBAL_OPTIONS } from '../src/cli/args/global-options.ts';
 import { type HelpRow, optionRows } from '../src/cli/args/help.ts';
-import { LIST } from '../src/cli/views/list.ts';
-import { capitalized, configurationPage, errorsPage } from './reference-pages.ts';
+import { type CommandDoc, commandsPage } from './commands-page.ts';
+import { configurationPage, errorsPage } from './reference-pages.ts';
 import { schemaTexts } from './schemas.ts';
 import { composePage } from './compose-page.ts';
 import { labelsPage } from './labels-page.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-
-interface CommandDoc {
-  readonly path: string;
-  readonly usage: string;
-  readonly summary: string;
-  readonly flags: readonly HelpRow[];
-  readonly examples: readonly string[];
-}
 
 async function describeCommand(entry: CommandEntry): Promise<CommandDoc> {
   const { command } = await entry.load();
@@ -49,72 +41,6 @@ async function describeAllCommands(): Promise<readonly (readonly [title: string,
 }
 
 const globalOptionRows = (): HelpRow[] => optionRows(GLOBAL_OPTIONS);
-
-/** An option that means the same in this many commands is described only once. */
-const SHARED_FROM = 3;
-
-const optionList = (flags: readonly HelpRow[]): string[] =>
-  flags.length === 0 ? [] : [...flags.map(([flag, description]) => `- \`${flag}\`: ${description}`), ''];
-
-/** Options that give something up. Each command states what that is. */
-const CONSENT = /--(force|allow-|accept-|overwrite|dissolve|revert|without-)/;
-
-/** Returns the most frequent meaning of each repeated option. A command describes any other meaning itself. */
-function sharedOptions(commands: readonly CommandDoc[]): HelpRow[] {
-  const rows = commands.flatMap(({ flags }) => flags).filter(([flag]) => !CONSENT.test(flag));
-  const repeated = [...Map.groupBy(rows, String).values()].filter((same) => same.length >= SHARED_FROM);
-  const rarestFirst = repeated.toSorted((a, b) => a.length - b.length).flatMap((same) => same.slice(0, 1));
-  return [...new Map(rarestFirst)].toSorted(([a], [b]) => a.localeCompare(b, 'en'));
-}
-
-function commandSection(
-  { path: name, usage, summary, flags, examples }: CommandDoc,
-  shared: readonly HelpRow[],
-): string[] {
-  const listFlags = optionRows(LIST).map(String);
-  const isList = listFlags.every((flag) => flags.map(String).includes(flag));
-  const others = flags.filter((flag) => !(isList && listFlags.includes(String(flag))));
-  const isShared = (flag: HelpRow): boolean => shared.map(String).includes(String(flag));
-
-  const accepted = others.filter(isShared).map(([flag]) => `\`${/--\S+/.exec(flag)?.[0]}\``);
-  if (isList) accepted.push('[list options](#list-options)');
-
-  const sentences = [`${capitalized(summary)}.`];
-  if (usage !== `belt ${name}`) sentences.push(`Arguments: \`${usage.slice(`belt ${name} `.length)}\`.`);
-  if (accepted.length > 0) sentences.push(`Accepts ${accepted.join(', ')}.`);
-
-  return [
-    `### belt ${name}\n`,
-    `${sentences.join(' ')}\n`,
-    ...optionList(others.filter((flag) => !isShared(flag))),
-    ...(examples.length === 0 ? [] : ['```sh', ...examples, '```\n']),
-  ];
-}
-
-async function commandsPage(): Promise<string> {
-  const groups = await describeAllCommands();
-  const listFlags = optionRows(LIST).map(String);
-  const shared = sharedOptions(groups.flatMap(([, commands]) => commands)).filter(
-    (flag) => !listFlags.includes(String(flag)),
-  );
-
-  return [
-    '# Commands\n',
-    "A RANGE is a quoted [range or selector](../getting-started.md#ranges-and-selectors), such as `'node[1:10]'`.",
-    'Options without a description are [shared](#shared-options).',
-    "This page is generated from belt's help by `npm run build:reference`.\n",
-    '## Global options\n',
-    ...optionList(globalOptionRows()),
-    '## List options\n',
-    ...optionList(optionRows(LIST)),
-    '## Shared options\n',
-    ...optionList(shared),
-    ...groups.flatMap(([title, commands]) => [
-      `## ${title}\n`,
-      ...commands.flatMap((command) => commandSection(command, shared)),
-    ]),
-  ].join('\n');
-}
 
 /** Generates the man page `belt(1)`. */
 export async function manPage(version: string): Promise<string> {
@@ -196,7 +122,7 @@ export async function generatedFiles(): Promise<Record<string, string>> {
   const schemas = await schemaTexts();
   return {
     ...Object.fromEntries(Object.entries(schemas).map(([file, text]) => [path.relative(root, file), text])),
-    'docs/reference/commands.md': await commandsPage(),
+    'docs/reference/commands.md': commandsPage(await describeAllCommands()),
     'docs/reference/configuration.md': await configurationPage(Object.values(schemas)),
     'docs/reference/compose.md': composePage(),
     'docs/reference/labels.md': labelsPage(),

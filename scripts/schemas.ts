@@ -1,6 +1,6 @@
 /**
  * Generates the JSON Schemas of `belt.cluster.yml` and `.belt.yml` from belt's valibot schemas. Descriptions of
- * configuration keys come from `.belt.yml.example`.
+ * configuration keys come from `config-keys.yml`.
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -17,6 +17,9 @@ const FILES = {
   'belt.cluster.yml': { file: at('templates/clusters/belt.cluster.schema.json'), schema: clusterFileSchema },
   '.belt.yml': { file: at('templates/belt.schema.json'), schema: configFileSchema },
 } as const;
+
+/** Every configuration key, commented out, below its description. */
+export const CONFIG_KEYS = readFileSync(at('scripts/config-keys.yml'), 'utf8');
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -81,7 +84,7 @@ function withDescriptions(properties: Properties, descriptions: ReadonlyMap<stri
 /** Returns the text of each schema, by its output file. */
 export async function schemaTexts(): Promise<Record<string, string>> {
   const blocks = await driverBlocks();
-  const descriptions = exampleDescriptions(readFileSync(at('.belt.yml.example'), 'utf8'));
+  const descriptions = exampleDescriptions(CONFIG_KEYS);
   return Object.fromEntries(
     Object.entries(FILES).map(([title, { file, schema }]) => {
       const { properties, ...rest } = convert(schema(blocks));

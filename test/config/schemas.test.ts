@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 
 import { driverBlocks } from '../../drivers/registry.ts';
-import { schemaTexts } from '../../scripts/schemas.ts';
+import { CONFIG_KEYS, schemaTexts } from '../../scripts/schemas.ts';
 import { readClusterFile } from '../../src/config/cluster-file.ts';
 
 const texts = await schemaTexts();
@@ -26,13 +26,14 @@ test('belt and the schema accept every template, and the schema rejects a typo',
   }
 });
 
-test('the .belt.yml schema accepts every line of the example, and describes its keys', () => {
-  const example = readFileSync('.belt.yml.example', 'utf8');
-  const settings = parse(example.replaceAll(/^# \S.*$/gm, '').replaceAll(/^#/gm, '')) as object;
-  expect([checkConfig(settings), checkConfig.errors]).toEqual([true, null]);
+test('the .belt.yml schema accepts every line of the examples, and describes its keys', () => {
+  for (const example of [CONFIG_KEYS, readFileSync('.belt.yml.example', 'utf8')]) {
+    const settings = parse(example.replaceAll(/^# \S.*$/gm, '').replaceAll(/^#/gm, '')) as object;
+    expect([checkConfig(settings), checkConfig.errors]).toEqual([true, null]);
+  }
   expect(JSON.parse(textOf('/belt.schema.json'))).toMatchObject({
     properties: {
-      concurrency: { description: 'Number of machines to configure in parallel over SSH, 1 to 1000.' },
+      concurrency: { description: 'Number of machines to configure in parallel over SSH, 1 to 1000 (default: 50).' },
       azure: { properties: { ssh_user: { description: expect.stringContaining('Azure refuses root and admin.') } } },
       ec2: { properties: { disk_gb: { description: expect.stringContaining('Root disk') } } },
     },

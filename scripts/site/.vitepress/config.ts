@@ -33,7 +33,6 @@ export default defineConfig({
     outline: [2, 3],
     sidebar: Object.entries(SECTIONS).map(([text, pages]) => ({
       text,
-      collapsed: text === 'Decisions',
       items: Object.entries(pages).map(([title, file]) => ({
         text: title,
         link: file === 'README.md' ? '/' : `/${file.replace(/\.md$/, '')}`,
