@@ -13,7 +13,7 @@ import { OPERATOR, PublicAddresses, OUTSIDER } from './model.ts';
 import { openProviders, playProviders } from './providers-scenario.ts';
 import { loseRegion } from './region-scenario.ts';
 import { CREDENTIALS, returnWithController, STORE_URL } from './returning-scenario.ts';
-import { upgradeDuringRelocation } from './upgrade-scenario.ts';
+import { upgradeDuringRelocation, upgradeLastRelease } from './upgrade-scenario.ts';
 import { failRegion } from '../fakes/region-outage.ts';
 
 export interface Scenario {
@@ -158,6 +158,13 @@ export const SCENARIOS = {
   'back-old': returningScenario({ isReleased: true, isScheduled: false }),
   'back-old-s3': returningScenario({ isReleased: true, isScheduled: true }),
   upgrade: {
+    description: 'a cluster of the last release follows the upgrade guide, and then grows, deploys and recovers',
+    create: [],
+    topology: '',
+    open: (lab) => openEc2WithStore(lab, 'us-east-1'),
+    run: upgradeLastRelease,
+  },
+  'upgrade-old': {
     description: 'a cluster of 0.7.0 with a controller and an unfinished relocation follows the upgrade guide',
     create: [],
     topology: '',
@@ -392,17 +399,20 @@ function regionScenario(description, open, settings, story) {
 
 function returningScenario(story) {
   const controller = story.isReleased ? 'the controller of 0.7.0' : 'its controller';
-  const store = { AWS_SECRET_ACCESS_KEY: CREDENTIALS.secret, AWS_ENDPOINT_URL_S3: STORE_URL };
   return {
     description: `a restored cluster's region returns with ${controller}, ${story.isScheduled ? 'with' : 'without'} a backup schedule`,
     create: [],
     topology: '',
-    async open(lab) {
-      const ec2 = await openAllOfEc2(lab);
-      return { ...ec2, env: { ...ec2.env, ...store }, config: `driver: ec2\nregion: eu-west-1\n${ALLOWED}` };
-    },
+    open: (lab) => openEc2WithStore(lab, 'eu-west-1'),
     run: (session) => returnWithController(session, story),
   };
+}
+
+/** The scenario starts the object store itself. */
+async function openEc2WithStore(lab, region) {
+  const ec2 = await openAllOfEc2(lab);
+  const store = { AWS_SECRET_ACCESS_KEY: CREDENTIALS.secret, AWS_ENDPOINT_URL_S3: STORE_URL };
+  return { ...ec2, env: { ...ec2.env, ...store }, config: `driver: ec2\nregion: ${region}\n${ALLOWED}` };
 }
 
 function openAllOfEc2(lab, addresses = new PublicAddresses()) {

@@ -1,20 +1,23 @@
-/** Follows docs/guides/upgrading.md on a cluster of 0.7.0, with a controller and an unfinished relocation. */
+/** Follows docs/guides/upgrading.md on clusters of earlier releases, and then operates them. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
 
 import { continueAfterRecovery } from '../after-recovery.ts';
-import { releasedProgram } from '../release/released-agent.ts';
+import { startMinio } from '../e2e/minio.ts';
+import { RELEASE, RELEASE_COMMIT, releasedProgram } from '../release/released-agent.ts';
 import { sectionsOf } from '../tutorial.ts';
 import { until } from '../until.ts';
 import { database, failRegions } from './region-scenario.ts';
-import { RELEASED, relayApis } from './returning-scenario.ts';
+import { CREDENTIALS, RELEASED, relayApis } from './returning-scenario.ts';
 import { BELT } from './session.ts';
 
 const [LOST, TARGET] = ['eu-west-1', 'eu-central-1'];
 const ROWS = 100;
+const DESTINATION = 's3://backups/shop';
 
 const CLUSTER_FILE = `groups:
   managers: { role: manager, topology: 3/3, size: 2gb, names: 'mg[0:9]', regions: [${LOST}, us-east-1, ap-southeast-1] }
@@ -41,8 +44,7 @@ async function build(session) {
   writeFileSync(compose, readFileSync(compose, 'utf8').replace('services:\n', BYSTANDER));
   await application.deploy();
   await application.insert(1, ROWS);
-  for (const command of ['backup create --to backups --yes', 'controller install --every 10s --yes'])
-    await session.belt(command);
+  await session.belt('controller install --every 10s --yes');
   return application;
 }
 
@@ -61,12 +63,22 @@ async function interruptRelocation(session) {
   assert.deepEqual(await exit, [null, 'SIGKILL']);
 }
 
-async function followGuide(session) {
-  const guide = sectionsOf('docs/guides/upgrading.md').get('From 0.7 and earlier');
-  const steps = [...guide.matchAll(/^\d\. .*?[Rr]un `belt ([^`]+)`/gm)].map(([, command]) => command);
-  assert.deepEqual(steps, ['recover', 'swarm upgrade --agent RANGE', 'network apply', 'backup create']);
+/** Runs the commands of the guide's procedure. During an outage, it starts with the recovery that the guide asks for. */
+async function followGuide(session, { isDown }) {
+  const guide = sectionsOf('docs/guides/upgrading.md').get('Upgrade a cluster');
+  const recovery = /If the cluster is down.*?run `belt ([^`]+)`/.exec(guide)[1];
+  const commands = [...guide.matchAll(/^belt (.+)$/gm)].map(([, line]) => line.replace('node[1:9]', 'node1'));
+  assert.deepEqual(commands, ["swarm upgrade --agent 'mg[0:2],node1'", 'network apply', 'backup create', 'doctor']);
 
-  for (const step of steps) await session.belt(`${step.replace('RANGE', "'mg[0:2],node1'")} --yes`);
+  // Doctor cannot check a region that is still down.
+  const steps = isDown ? [recovery, ...commands.filter((command) => command !== 'doctor')] : commands;
+  for (const step of steps) await session.belt(`${step} --yes`);
+}
+
+/** The IDs of a stack's or service's containers on these machines. */
+async function containersOn(session, machines, name) {
+  const containers = await session.belt(`exec ${machines} -- sudo docker ps -q -f name=${name}`);
+  return containers.trim().split('\n').sort();
 }
 
 async function expectUpgraded(session) {
@@ -88,41 +100,118 @@ async function expectUpgraded(session) {
   assert.deepEqual(JSON.parse(await session.belt('plan --json')).steps, []);
 }
 
-export async function upgradeDuringRelocation(session) {
-  const { lab, setup } = session;
-  const released = await releasedProgram(session.folder, RELEASED);
-  const relays = relayApis(lab, [setup.env.AWS_ENDPOINT_URL]);
+/** A pipeline has the token and a checkout, and no cluster folder. */
+async function deployWithToken(session, token) {
+  const checkout = mkdtempSync(path.join(tmpdir(), 'belt-pipeline-'));
+  try {
+    await session.runShell(`cp -a compose.yaml db ${checkout}`);
+    const env = { BELT_TOKEN: token, RELEASE: 'pipeline', DOCKER_HOST: process.env.DOCKER_HOST };
+    const { code, stdout, stderr } = await session.shell(`cd ${checkout} && "${BELT}" deploy --yes`, env);
+    session.comment(`belt deploy with the token: exit ${code}\n${stdout}${stderr}`);
+    assert.equal(code, 0);
+  } finally {
+    rmSync(checkout, { recursive: true });
+  }
+
+  const inspect = "exec node1 -- 'sudo docker inspect $(sudo docker ps -q -f name=shop_db)'";
+  assert.match((await session.beltQuietly(inspect)).stdout, /RELEASE=pipeline/);
+}
+
+async function addWorker(session) {
+  const group = "  web: { count: 1, size: 2gb, names: 'web[1:9]', regions: [us-east-1] }\n";
+  appendFileSync(path.join(session.folder, 'belt.cluster.yml'), group);
+  await session.belt('apply --yes');
+
+  const nodes = await readJson(session, 'swarm nodes --json');
+  const { status, agentStatus } = nodes.find(({ name }) => name === 'web1');
+  assert.equal(`${status} ${agentStatus}`, 'ready current');
+}
+
+/** Only the controller acts on the returning region. */
+async function endOutage({ lab }, outage) {
+  await outage.end();
+  await until('the former machines are off', 300_000, async () =>
+    lab.hosts().every(({ name, isOn }) => isOn !== outage.names.includes(name)),
+  );
+}
+
+async function removeCluster(session) {
+  await session.belt('cluster rm default --yes --allow-data-loss');
+  assert.deepEqual(session.lab.hosts(), []);
+}
+
+/** A cluster of the last release has an application, a controller, a backup schedule and a deploy token. */
+export async function upgradeLastRelease(session) {
+  const released = await releasedProgram(session.folder, RELEASE_COMMIT);
+  const store = await startMinio(`${session.folder}/minio`, '127.0.0.1', CREDENTIALS);
+  const relays = relayApis(session.lab, [session.setup.env.AWS_ENDPOINT_URL, store.url]);
   try {
     session.program = released;
     const application = await build(session);
+    await session.belt(`backup schedule --every 1h --to ${DESTINATION} --yes`);
+    const token = (await session.belt('stack token ci --stack shop --allow port=5432')).trim();
+    const readTasks = (name) => containersOn(session, "'mg[0:2],node1'", name);
+    const tasks = await readTasks('shop_');
+    const idleTasks = await readTasks('shop_idle');
+    assert.equal(tasks.length, 5);
+
+    session.program = BELT;
+    const before = await readJson(session, 'swarm nodes --json');
+    assert.deepEqual(new Set(before.map(({ agentVersion }) => agentVersion)), new Set([RELEASE]));
+    await followGuide(session, { isDown: false });
+    await expectUpgraded(session);
+    assert.deepEqual(await readTasks('shop_'), tasks);
+    await application.checkRows();
+
+    await addWorker(session);
+    await application.deploy();
+    assert.deepEqual(await readTasks('shop_idle'), idleTasks);
+    await deployWithToken(session, token);
+
+    // The backup goes to the old schedule's destination, and is the only one with these rows.
+    await application.insert(ROWS + 1, ROWS + 10);
+    application.rows = ROWS + 10;
+    await session.belt('backup create --yes');
+    assert.notEqual((await readJson(session, 'swarm status --json')).backups.schedule, null);
+
+    const outage = await failRegions(session, [LOST]);
+    await session.belt(`recover --relocate ${LOST}=${TARGET} --allow-data-loss --yes`);
+    await application.checkRows();
+    await endOutage(session, outage);
+    await continueAfterRecovery((command) => session.belt(command), { application, backups: DESTINATION });
+    await removeCluster(session);
+  } finally {
+    await relays.close();
+    await store.stop();
+  }
+}
+
+/** A cluster of 0.7.0, whose agents are below the minimum version, has a controller and an unfinished relocation. */
+export async function upgradeDuringRelocation(session) {
+  const released = await releasedProgram(session.folder, RELEASED);
+  const relays = relayApis(session.lab, [session.setup.env.AWS_ENDPOINT_URL]);
+  try {
+    session.program = released;
+    const application = await build(session);
+    await session.belt('backup create --to backups --yes');
     const machines = await readJson(session, 'ls --json');
     const survivors = machines.flatMap(({ name, region }) => (region === LOST ? [] : name));
-    const readTasks = async () => {
-      const containers = await session.belt(`exec ${survivors} -- sudo docker ps -q -f name=shop_idle`);
-      return containers.trim().split('\n').sort();
-    };
-    const tasks = await readTasks();
+    const tasks = await containersOn(session, survivors, 'shop_idle');
     assert.equal(tasks.length, 2);
 
     const outage = await failRegions(session, [LOST], released);
     await interruptRelocation(session);
 
     session.program = BELT;
-    await followGuide(session);
+    await followGuide(session, { isDown: true });
     await application.checkRows();
     await expectUpgraded(session);
     await application.deploy();
-    assert.deepEqual(await readTasks(), tasks);
+    assert.deepEqual(await containersOn(session, survivors, 'shop_idle'), tasks);
 
-    // Only the controller acts on the returning region.
-    await outage.end();
-    await until('the former machines are off', 300_000, async () =>
-      lab.hosts().every(({ name, isOn }) => isOn !== outage.names.includes(name)),
-    );
+    await endOutage(session, outage);
     await continueAfterRecovery((command) => session.belt(command), { application });
-
-    await session.belt('cluster rm default --yes --allow-data-loss');
-    assert.deepEqual(lab.hosts(), []);
+    await removeCluster(session);
   } finally {
     await relays.close();
   }
