@@ -9,7 +9,7 @@ updates:
     groups:
       compatible:
         update-types: [minor, patch]
-    # docs/internals/testing.md has the reasons, under "Bundled packages".
+    # test/README.md has the reasons, under "Bundled packages".
     ignore:
       - { dependency-name: '@azure/arm-*', update-types: ['version-update:semver-major'] }
       - { dependency-name: '@azure/identity', versions: ['>4.13.1'] }

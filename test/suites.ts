@@ -188,7 +188,7 @@ const VITEST = 'scripts/test.ts';
 const ON_ENGINES = ['--config', 'vitest.e2e.config.ts'];
 const deferred = (suffix: string): string[] => NIGHTLY.filter((file) => file.endsWith(suffix));
 
-/** What `npm run suite -- NAME` starts. docs/internals/testing.md and test/e2e/README.md describe each. */
+/** What `npm run suite -- NAME` starts. test/README.md and test/e2e/README.md describe each. */
 export const SUITES: Readonly<Record<string, Suite>> = {
   root: { args: [VITEST, ...ROOT] },
   'deferred:gate': { args: [VITEST, '--built', ...GATED] },

@@ -1,4 +1,4 @@
-/** The clouds' published API descriptions, which are stored outside this repository. See CONTRIBUTING.md. */
+/** The clouds' published API descriptions, which are stored outside this repository. See test/README.md. */
 import path from 'node:path';
 
 const folder = process.env['BELT_CONTRACTS_DIR'] || null;

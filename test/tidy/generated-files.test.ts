@@ -31,7 +31,7 @@ test("the site's sidebar lists every page", () => {
 });
 
 test('every link points to an existing file and heading', () => {
-  const dead = globSync('{*.md,docs/**/*.md,bench/*/*.md,test/*/README.md}').flatMap((page) =>
+  const dead = globSync('{*.md,docs/**/*.md,bench/*/*.md,{src,test,drivers}/**/README.md}').flatMap((page) =>
     [...read(page).matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/g)].flatMap(([link, target, anchor]) => {
       const file = target ? posix.join(posix.dirname(page), target) : page;
       return existsSync(file) && (anchor === undefined || anchors(file).includes(anchor)) ? [] : `${page}: ${link}`;

@@ -1,5 +1,5 @@
 /**
- * The agent's files on its machine (docs/reference/files.md). Secrets are 0600 in 0700 folders; every write is made aside,
+ * The agent's files on its machine (src/swarm-agent/README.md). Secrets are 0600 in 0700 folders; every write is made aside,
  * synced and renamed, so that a crash leaves the old text or the new one.
  */
 import { closeSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
  * Every call an agent answers: the contract between agents and operators. The plane says what it leans on, `roles` is
- * the authorization table (checked in one place, rpc/authorize.ts; docs/internals/authorization.md shows the same table and a test
+ * the authorization table (checked in one place, rpc/authorize.ts; src/swarm-agent/README.md shows the same table and a test
  * compares them cell by cell).
  *
  * - `node`: answered by the agent that is asked, quorum or not.

@@ -7,7 +7,7 @@ import type { TLSSocket } from 'node:tls';
 import { outOfTime, factsOf } from '../../certs/identity.ts';
 import { BeltError } from '../../errors.ts';
 
-/** The roles a certificate of a cluster can carry (docs/internals/authorization.md). */
+/** The roles a certificate of a cluster can carry (src/swarm-agent/README.md). */
 export type PeerRole = 'operator' | 'reader' | 'deployer' | 'manager' | 'worker' | 'machine';
 
 /** What the URI `belt://<cluster>/<role>/<name>` of a checked certificate says. */

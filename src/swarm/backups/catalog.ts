@@ -1,6 +1,6 @@
 /**
  * The backups in a destination, checked against its file listing. A backup exists once its manifest does, which is
- * written last. docs/internals/recovery.md describes the layout.
+ * written last. operations/recovery/README.md describes the layout.
  */
 import { isDeepStrictEqual } from 'node:util';
 import * as v from 'valibot';

@@ -15,7 +15,7 @@ import {
 import { otherClusterHint } from '../../bootstrap/foreign-hints.ts';
 import type { HintInput } from '../../hint.ts';
 
-/** The identity in a certificate (docs/internals/authorization.md). */
+/** The identity in a certificate (src/swarm-agent/README.md). */
 export interface CertificateIdentity extends Identity {
   /** Lower-case hex. */
   readonly serial: string;

@@ -1,4 +1,4 @@
-/** The authorization table as docs/internals/authorization.md shows it: the calls, grouped by who may make them. */
+/** The authorization table as src/swarm-agent/README.md shows it: the calls, grouped by who may make them. */
 import { CALLERS, CALLS, type Caller, type CallName } from '../../../src/swarm-agent/protocol/calls.ts';
 
 function callersOf(name: CallName): string {

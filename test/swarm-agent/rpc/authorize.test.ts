@@ -53,8 +53,8 @@ function shownBy(caller: Caller): Shown {
 }
 
 describe('the authorization table', () => {
-  test('docs/internals/authorization.md shows it', () => {
-    expect(readFileSync(new URL('../../../docs/internals/authorization.md', import.meta.url), 'utf8')).toContain(
+  test('src/swarm-agent/README.md shows it', () => {
+    expect(readFileSync(new URL('../../../src/swarm-agent/README.md', import.meta.url), 'utf8')).toContain(
       renderAuthTable(),
     );
   });
