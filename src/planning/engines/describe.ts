@@ -32,7 +32,8 @@ const SENTENCES: Readonly<Record<Cause, (on: string, detail: string) => string>>
   'missing-data': (on, detail) =>
     `Docker on ${on} runs with another data directory, which lacks the volumes ${detail}. Their services wait. If a disk is not mounted, mount it and restart Docker, and they use its data again. If the disk is lost, restore the volumes from a backup`,
   'dead-entry': (_on, detail) => `Docker still lists ${detail}, which is down and is none of the cluster's nodes`,
-  'no-leader': () => "Docker has no leader. It may have lost its quorum, although belt's managers have theirs",
+  'no-leader': () =>
+    "Docker has no leader. An election can take 30s. If it takes longer, Docker may have lost its quorum, although belt's managers have theirs",
   'no-quorum': () => "Docker has lost its quorum, although belt's managers have theirs",
   'no-state': () => 'No manager has a usable Swarm state. Unless a data disk is only unmounted, restore a backup',
 };

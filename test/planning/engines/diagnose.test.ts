@@ -244,3 +244,8 @@ describe('without a quorum', () => {
     expect(batchOf(cluster(3, hung, null))).toMatchObject([{ node: 'mg0', repair: 'restart' }]);
   });
 });
+
+test('describes a missing leader as an election first, while every engine runs', () => {
+  const { findings } = diagnoseEngines(cluster(3, {}, null));
+  expect(describeFindings(findings)).toMatch(/^Docker has no leader\. An election can take 30s\. If it takes longer/);
+});
