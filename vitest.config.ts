@@ -1,9 +1,16 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import type {} from 'vitest';
 import { defineConfig } from 'vitest/config';
 
 import { filesInTiers, filesMatching, INTEGRATION } from './test/suites.ts';
 import { LOOPBACK_ONLY } from './test/shared-cache.ts';
+
+declare module 'vitest' {
+  interface ProvidedContext {
+    skipAfterFailure?: string[];
+  }
+}
 
 const SCENARIOS = filesMatching(INTEGRATION);
 
@@ -40,7 +47,8 @@ export default defineConfig({
       // In CI, these can wait for CPU time until all other tests have ended.
       project('simulators', { ...NATIVE, isolate: false, testTimeout: 4_800_000 }),
     ],
-    setupFiles: ['test/setup.ts'],
+    setupFiles: ['test/setup.ts', 'test/skip-after-failure.ts'],
+    provide: { skipAfterFailure: [...filesInTiers(['integration']).keys()] },
     // Without credentials, the AWS SDK would ask this machine's metadata service.
     env: { AWS_EC2_METADATA_DISABLED: 'true', ...LOOPBACK_ONLY },
     pool: 'forks',

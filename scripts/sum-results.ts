@@ -65,8 +65,8 @@ function addFile(step: string, result: JsonTestResult): void {
 
 function addReport(step: string, report: string): void {
   try {
-    const { numPassedTests, testResults } = JSON.parse(readFileSync(report, 'utf8')) as JsonTestResults;
-    if (numPassedTests === 0) fail(`no test passed in step ${step}`);
+    const { numPassedTests, numFailedTests, testResults } = JSON.parse(readFileSync(report, 'utf8')) as JsonTestResults;
+    if (numPassedTests === 0 && !numFailedTests) fail(`no test passed in step ${step}`);
     for (const result of testResults) addFile(step, result);
   } catch (error) {
     fail(`step ${step} has no valid report`, String(error));

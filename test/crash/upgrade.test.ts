@@ -12,6 +12,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LocalCluster, until } from '../faults/local-cluster.ts';
 import { deaths } from './crash.ts';
 import { LOOPBACK_ONLY } from '../shared-cache.ts';
+import { AGENT_PACE, untilStable } from '../until.ts';
 
 const COUNT = Number(process.env['BELT_CRASH_UPGRADES'] ?? 2);
 const SEED = Number(process.env['BELT_CRASH_SEED'] ?? 1);
@@ -60,7 +61,10 @@ test(`resumes an upgrade killed at ${COUNT} points (seed ${SEED})`, { timeout: 6
     }
     const rerun = await cluster.belt(...COMMAND);
     expect([label, rerun.code, rerun.stderr]).toEqual([label, 0, expect.any(String)]);
-    const nodes = JSON.parse(await cluster.must('swarm', 'nodes', '--json')) as Node[];
+    const readNodes = async () => JSON.parse(await cluster.must('swarm', 'nodes', '--json')) as Node[];
+    const areReady = async () => (await readNodes()).every(({ status }) => status === 'ready');
+    if (index % 2 === 1) await untilStable(`${label}: every node is ready`, 30_000, areReady, AGENT_PACE);
+    const nodes = await readNodes();
     expect([label, nodes.map(({ name, role, status, availability }) => [name, role, status, availability])]).toEqual([
       label,
       cluster.nodes.map(({ name }) => [name, name.startsWith('mg') ? 'manager' : 'worker', 'ready', 'active']),

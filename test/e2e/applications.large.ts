@@ -8,7 +8,6 @@ import { ProductionCluster } from './production/cluster.ts';
 import { differential } from './production/compose.ts';
 import { ALL } from './production/compose-cases.ts';
 import { skipReason } from './stage.ts';
-import { asOneSession } from './one-session.ts';
 import { images } from './applications/images.ts';
 import { spark } from './applications/spark.ts';
 
@@ -23,9 +22,5 @@ describe.skipIf(skipReason !== null)('applications', () => {
   });
   afterAll(() => cluster.close());
 
-  for (const [name, chapter] of Object.entries(CHAPTERS))
-    describe(`${name}:`, () => {
-      asOneSession();
-      chapter(cluster);
-    });
+  for (const [name, chapter] of Object.entries(CHAPTERS)) describe(`${name}:`, () => chapter(cluster));
 });

@@ -5,7 +5,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { renderShell } from '../../src/files/template.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
 
@@ -15,7 +14,6 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
   const session = new Session('sealed');
   const belt = session.belt.bind(session);
   let key = '';
-  asOneSession();
 
   const warnings = async (): Promise<string> => (await session.tried('swarm status')).stderr;
   const warned = (of: RegExp, ms = MINUTES): Promise<string> =>
@@ -60,7 +58,7 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
     await belt('swarm demote node1');
     await unlock('mg1');
     await quiet(/is locked/);
-    await session.shown('mg1', 3, 4);
+    await session.stable('mg1', 3, 4);
   });
 
   test('the leader’s engine locked: the lead goes to one that sees Docker', async () => {
@@ -75,7 +73,7 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
     await warned(new RegExp(`Docker on ${leader} is locked`));
     await unlock(leader);
     await quiet(/is locked/);
-    await session.shown(leader, 3, 4);
+    await session.stable(leader, 3, 4);
   });
 
   test('a cold backup locks no manager', async () => {
@@ -109,7 +107,7 @@ describe.skipIf(skipReason !== null)('a swarm under autolock', { timeout: 10 * M
         async () => (await session.on(name, 'docker info --format "{{.Swarm.LocalNodeState}}"')).trim() === 'locked',
       );
     for (const name of ['mg0', 'mg1']) await unlock(name);
-    await session.shown('mg2', 3, 4);
+    await session.stable('mg2', 3, 4);
     await quiet(/is locked|lost quorum/);
     expect((await session.nodes()).map(({ name, dockerId }) => `${name} ${dockerId}`).sort()).toEqual(ids);
   });

@@ -10,7 +10,6 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { readArchive } from '../../src/swarm/recovery/backup-archive.ts';
 import { readIdentities } from '../../src/swarm/recovery/backup-keys.ts';
 import { type Moto, motoFound, startMoto } from '../fakes/moto.ts';
-import { asOneSession } from './one-session.ts';
 import { skipReason, until } from './stage.ts';
 import { WorkingSwarm } from './working-swarm.ts';
 
@@ -46,7 +45,6 @@ describe.skipIf(skipReason !== null || !motoFound)('backups', { timeout: 15 * MI
   const swarm = new WorkingSwarm('backups', '3/3+1');
   const mg = swarm.managerRange;
   let moto: Moto;
-  asOneSession();
   afterAll(async () => {
     await swarm.close();
     await moto?.close();

@@ -9,7 +9,6 @@ import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { SHARED_CACHE } from '../shared-cache.ts';
-import { asOneSession } from './one-session.ts';
 import { noMesh, sh, skipReason, until, type Said } from './stage.ts';
 import { BELT } from '../program.ts';
 
@@ -27,7 +26,6 @@ describe.skipIf(skipReason !== null)('the book’s session', () => {
     return said.stdout;
   };
   let ip1 = '';
-  asOneSession();
 
   afterAll(async () => {
     await tried('cluster rm --yes swarm2k');

@@ -1,7 +1,6 @@
 /** Confirms on real engines what `sim:lifecycle --verdicts` shows for the breakages of a node. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { eventually, ProductionCluster } from './production/cluster.ts';
 import { skipReason } from './stage.ts';
 
@@ -39,7 +38,6 @@ describe.skipIf(skipReason !== null)('breakages', { timeout: 900_000 }, () => {
     await eventually(`${next} has ended ${id}`, isHealthy);
   }
 
-  asOneSession();
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.printDiagnostics()));
   beforeAll(async () => {
     await cluster.belt(`cluster new --driver docker ${cluster.cluster}`);

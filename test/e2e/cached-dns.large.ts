@@ -9,7 +9,6 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 
 import { NSUPDATE, ZONE } from '../domains/knot.ts';
 import { StockSite } from '../vm/stock/site.ts';
-import { asOneSession } from './one-session.ts';
 import { skipReason, until } from './stage.ts';
 
 const DEPLOY = 'belt deploy --yes --healthy-for 1s';
@@ -30,7 +29,6 @@ async function relayDns(knot, host, cwd) {
 describe.skipIf(skipReason !== null)('a stock server behind a caching resolver', () => {
   const site = new StockSite();
   let address;
-  asOneSession();
 
   function declare(labels, more = {}) {
     const web = {

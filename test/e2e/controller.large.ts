@@ -3,7 +3,6 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
 
@@ -14,7 +13,6 @@ describe.skipIf(skipReason !== null)('the controller on the managers', { timeout
   const session = new Session('healer');
   const file = (name) => path.join(session.folder, name);
   const state = { prefix: '', active: '', isAway: false };
-  asOneSession();
 
   const docker = async (...words) => (await sh('docker', words)).stdout.trim();
   const inside = (name, script) => docker('exec', state.prefix + name, 'sh', '-c', script);

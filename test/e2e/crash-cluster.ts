@@ -1,6 +1,7 @@
 /** Three managers and three spare machines, on which a test kills Docker or an agent at a chosen moment. */
 import { afterAll, beforeAll, expect } from 'vitest';
 
+import { restoreAfterFailure } from '../restore-after-failure.ts';
 import { Session } from './session.ts';
 import { until } from './stage.ts';
 
@@ -25,19 +26,29 @@ export const MOMENT = {
   agentManages: '[ -e /var/lib/belt/raft ]',
 } as const;
 
-/** Call this in a suite. It creates the cluster before the tests, and removes it afterwards. */
-export function useCrashCluster(name) {
+/**
+ * Call this in a suite. It creates the cluster before the tests, recreates it after a failed one, and removes it at the
+ * end. Each test starts with the three managers and `workers` in the swarm.
+ */
+export function useCrashCluster(name, { workers: initialWorkers = [] } = {}) {
   const session = new Session(name);
   const belt = session.belt.bind(session);
 
-  beforeAll(async () => {
+  async function create() {
     await belt(`cluster new --driver docker ${name}`);
     await belt('cluster update image=debian-13-docker');
     await belt("create 1gb 'mg[0:2]' --region a,b,c");
     await belt("create 512mb 'node[1:3]' --region a,b,c");
     await belt("swarm form 3/3 'mg[0:2]'");
     await belt("bootstrap 'node[1:3]'");
-  }, 10 * MINUTES);
+    for (const worker of initialWorkers) await belt(`swarm join mg0 ${worker}`);
+  }
+
+  beforeAll(create, 10 * MINUTES);
+  restoreAfterFailure(async () => {
+    await belt(`cluster rm --yes --allow-data-loss ${name}`);
+    await create();
+  }, 12 * MINUTES);
   afterAll(() => session.close(), 2 * MINUTES);
 
   /** Lies in wait on a machine; resolves when it waits. What it killed and when is written to /run/killed there. */
@@ -84,6 +95,12 @@ export function useCrashCluster(name) {
     expect((await session.tried('swarm status')).stderr).not.toMatch(/engine|Docker|in the swarm/);
   }
 
+  /** Like `agreed`, after a manager has returned. An election can follow the first healthy answer. */
+  async function agreedAfterHealing(managers: readonly string[], workers: readonly string[]): Promise<void> {
+    await session.stable('mg0', managers.length, managers.length + workers.length);
+    await agreed(managers, workers);
+  }
+
   /** Runs the line with somebody in wait; says how the first try ended. The second must end well. */
   async function killedDuring(line: string, machine: string, victim: Victim, moment: string, repair?): Promise<void> {
     await lieInWait(machine, victim, moment);
@@ -109,5 +126,5 @@ export function useCrashCluster(name) {
     await belt(line);
   }
 
-  return { session, belt, agreed, killedDuring };
+  return { session, belt, agreed, agreedAfterHealing, killedDuring };
 }

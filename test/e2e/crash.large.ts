@@ -21,7 +21,7 @@ const MAIN = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
 const DIE_AT = fileURLToPath(new URL('../crash/die-at.ts', import.meta.url));
 
 describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MINUTES }, () => {
-  const { session, belt, agreed, killedDuring } = useCrashCluster('crash');
+  const { session, belt, agreed, agreedAfterHealing, killedDuring } = useCrashCluster('crash');
 
   test('a join waits for an agent that runs but does not listen yet', async () => {
     const rule = 'INPUT -p tcp --dport 2378 -j REJECT --reject-with tcp-reset';
@@ -53,7 +53,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
           ? ((await session.dockerNodes('mg0')).find((row) => / Leader$/.test(row))?.split(' ')[0] ?? '')
           : ((await session.nodes()).find((node) => node.managerStatus === 'leader')?.name ?? '');
       await killedDuring("swarm join mg0 'node[1:3]'", leader, victim, '[ $(docker node ls -q | wc -l) -gt 3 ]');
-      await agreed(MANAGERS, ['node1', 'node2', 'node3']);
+      await agreedAfterHealing(MANAGERS, ['node1', 'node2', 'node3']);
       await belt("swarm leave --yes 'node[1:3]'");
       await agreed(MANAGERS, []);
     }
@@ -72,7 +72,7 @@ describe.skipIf(skipReason !== null)('killed in the middle', { timeout: 10 * MIN
       await session.on(cutOff, `iptables -D INPUT ${rule} && iptables -D OUTPUT ${rule}`);
     }
 
-    await agreed(MANAGERS, ['node1']);
+    await agreedAfterHealing(MANAGERS, ['node1']);
     await belt('swarm leave --yes node1');
     await agreed(MANAGERS, []);
   });

@@ -8,7 +8,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { startMinio } from './minio.ts';
-import { asOneSession } from './one-session.ts';
 import { PostgresWriter, query, writePostgresContext } from './postgres.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
@@ -35,7 +34,6 @@ const COMPOSE = {
 };
 
 describe.skipIf(skipReason !== null)('machines that are cut off', { timeout: 20 * MINUTES }, () => {
-  asOneSession();
   const session = new Session('cut-off');
   const file = (name) => path.join(session.folder, name);
   const docker = async (...words) => (await sh('docker', words)).stdout.trim();

@@ -1,7 +1,6 @@
 /** `data-root` in `engine_config`, on machines whose image already runs Docker. */
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason } from './stage.ts';
 
@@ -10,7 +9,6 @@ const PRINT_ROOT = 'docker info --format {{.DockerRootDir}}';
 
 describe.skipIf(skipReason !== null)('data-root', { timeout: 5 * MINUTES }, () => {
   const session = new Session('root');
-  asOneSession();
   afterAll(() => session.close(), 2 * MINUTES);
 
   test('an empty engine moves to the directory before it joins', async () => {

@@ -8,7 +8,6 @@ import { afterAll, afterEach, describe, expect, test } from 'vitest';
 
 import { AgentCache } from '../../src/swarm/client/agent-cache.ts';
 import { DatabaseClient, DB_COMMAND, DB_TAR } from './database.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
 
@@ -22,7 +21,6 @@ groups:
 const MINUTE = 60_000;
 
 describe.skipIf(skipReason !== null)('stateful services', () => {
-  asOneSession();
   const session = new Session('shop');
   const clients = [];
   const docker = (command) => session.docker('mg1', command);

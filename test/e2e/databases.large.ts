@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 
 import { DATABASES, writeDatabaseContext } from './databases/images.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
 
@@ -49,7 +48,6 @@ function composeFile({ version, withRecipes = false }) {
 }
 
 describe.skipIf(skipReason !== null)('databases', { timeout: 1_200_000 }, () => {
-  asOneSession();
   const { BELT_E2E_KEEP: kept } = process.env;
   const session = new Session('databases', kept);
   const write = (name, text) => writeFileSync(path.join(session.folder, name), text);

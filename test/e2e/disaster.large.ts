@@ -92,6 +92,7 @@ describe.skipIf(skipReason !== null)('5/3 with ten workers', { timeout: 20 * MIN
     await Promise.all([elected('agents', ofAgentsNow), elected('Docker', () => ofDockerNow(other))]);
     await belt(`start ${killed.join(' ')}`);
     await session.timed('back in both', () => session.shown(other, 5, 15, 4 * MINUTES));
+    await session.stable(other, 5, 15);
   });
 
   test('a datacenter is cut off and brought back', async () => {
@@ -107,6 +108,7 @@ describe.skipIf(skipReason !== null)('5/3 with ten workers', { timeout: 20 * MIN
     await belt('--host mg0 docker service ls');
     await partition(docker, session.tag, 'fra1', false);
     await session.timed('healed', () => session.shown('mg0', 5, 15, 4 * MINUTES));
+    await session.stable('mg0', 5, 15);
   });
 
   test('a machine is rebooted and back by itself', async () => {

@@ -2,12 +2,10 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
 import { DiskCluster } from './disk-cluster.ts';
-import { asOneSession } from './one-session.ts';
 import { sh, skipReason } from './stage.ts';
 
 describe.skipIf(skipReason !== null)('the failover of a disk', { timeout: 600_000 }, () => {
   const cluster = new DiskCluster(process.env['BELT_E2E_KEEP']);
-  asOneSession();
 
   beforeAll(async () => {
     await cluster.open();

@@ -3,13 +3,11 @@ import { renameSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { DiskCluster } from './disk-cluster.ts';
-import { asOneSession } from './one-session.ts';
 import { eventually } from './production/cluster.ts';
 import { skipReason } from './stage.ts';
 
 describe.skipIf(skipReason !== null)('disks', () => {
   const cluster = new DiskCluster(process.env['BELT_E2E_KEEP']);
-  asOneSession();
   beforeAll(() => cluster.open());
   afterAll(() => cluster.close());
 

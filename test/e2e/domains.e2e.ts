@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { startDomainRig } from './domain-rig.ts';
 import { HandMadeSwarm } from './hand-made-swarm.ts';
-import { asOneSession } from './one-session.ts';
 import { underLoad } from './site-server.ts';
 import { writeWebContext } from './stack-images.ts';
 import { BELT } from '../program.ts';
@@ -29,7 +28,6 @@ describe.skipIf(skipReason !== null)('domains on one server', () => {
   let user;
   let address;
   let rig;
-  asOneSession();
 
   const deploy = (stack, domain, { flags = '--yes', before = '' } = {}) =>
     user.shell(

@@ -8,7 +8,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { NSUPDATE, ZONE } from '../domains/knot.ts';
 import { startDomainRig } from './domain-rig.ts';
-import { asOneSession } from './one-session.ts';
 import { eventually, MANAGERS, ProductionCluster } from './production/cluster.ts';
 import { send, underLoad, writeSiteContext } from './site-server.ts';
 import { sh, skipReason } from './stage.ts';
@@ -17,7 +16,6 @@ describe.skipIf(skipReason !== null)('domains', () => {
   const cluster = new ProductionCluster(process.env['BELT_E2E_KEEP']);
   const domain = `shop.${ZONE}:8080`;
   let rig;
-  asOneSession();
 
   const addresses = async () => (await cluster.read('ls')).map((one) => one.publicIpv4 ?? one.privateIpv4).sort();
   const targets = async () => (await addresses()).map((address) => rig.tls('shop', address));

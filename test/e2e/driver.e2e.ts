@@ -11,7 +11,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect, createDriver } from '../../drivers/docker/driver.ts';
 import { clusterFilter } from '../../drivers/docker/machine.ts';
 import type { Machine } from '../../src/machines/machine.ts';
-import { asOneSession } from './one-session.ts';
 import { healLeft, partition } from './partition.ts';
 import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until } from './stage.ts';
 
@@ -32,7 +31,6 @@ describe.skipIf(skipReason !== null)('machines of the docker driver', () => {
   const reaches = async (from: Machine, to: Machine): Promise<boolean> =>
     (await ssh(from.publicIpv4!, `timeout 2 bash -c 'exec 3<>/dev/tcp/${to.publicIpv4!}/22'`)).code === 0;
 
-  asOneSession();
   beforeAll(async () => {
     const key = await sshKey(folder);
     ssh = key.ssh;

@@ -2,13 +2,11 @@
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { patchRepositoryScript } from './upgrade-packages.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason } from './stage.ts';
 
 describe.skipIf(skipReason !== null)('patches of the same version', { timeout: 600_000 }, () => {
   const session = new Session('patches');
-  asOneSession();
   afterAll(() => session.close());
 
   const pid = (unit) => session.on('mg0', `systemctl show -p MainPID --value ${unit}`);

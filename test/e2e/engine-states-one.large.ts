@@ -2,13 +2,11 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
 import { BREAK, EngineSite, START, STOP } from './engine-states/site.ts';
-import { asOneSession } from './one-session.ts';
 import { eventually } from './production/cluster.ts';
 import { skipReason } from './stage.ts';
 
 describe.skipIf(skipReason !== null)('one manager', { timeout: 900_000 }, () => {
   const site = new EngineSite(1);
-  asOneSession();
   beforeEach(({ onTestFailed }) => onTestFailed(() => site.printDiagnostics()));
   beforeAll(() => site.create(), 900_000);
   afterAll(() => site.close(), 300_000);

@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
 import { BREAK, EngineSite, START, STOP } from './engine-states/site.ts';
-import { asOneSession } from './one-session.ts';
 import { eventually } from './production/cluster.ts';
 import { skipReason } from './stage.ts';
 
@@ -11,7 +10,6 @@ describe.skipIf(skipReason !== null).each([
   ['the newest engine', true],
 ])('three managers with %s', { timeout: 900_000 }, (_, isNewest) => {
   const site = new EngineSite(3);
-  asOneSession();
   beforeEach(({ onTestFailed }) => onTestFailed(() => site.printDiagnostics()));
   beforeAll(() => site.create({ isNewest }), 1_800_000);
   afterAll(() => site.close(), 300_000);

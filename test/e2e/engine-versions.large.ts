@@ -11,7 +11,6 @@ import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { UNSTABLE } from './upgrade-packages.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
 
@@ -40,7 +39,6 @@ describe.skipIf(skipReason !== null).each(engines)(
   'Docker Engine %s',
   { timeout: 20 * MINUTES },
   (version, image, setupCommand) => {
-    asOneSession();
     const session = new Session(`engine${version.replace('.', '-')}`);
     const belt = session.belt.bind(session);
     const running = async (): Promise<number> =>

@@ -13,7 +13,6 @@ import { HOST, serve } from '../lab/namespaces.ts';
 import { ensureFirstBootDisk, PROXY_PORT } from '../vm/stock/images.ts';
 import { StockSite } from '../vm/stock/site.ts';
 import { startRegistry } from './npm-registry.ts';
-import { asOneSession } from './one-session.ts';
 import { writeWebContext } from './stack-images.ts';
 import { skipReason } from './stage.ts';
 
@@ -32,7 +31,6 @@ runcmd:
 describe.skipIf(skipReason !== null)('the first boot with 512 MB', { timeout: 1_800_000 }, () => {
   const site = new StockSite();
   let stopProxy;
-  asOneSession();
 
   beforeAll(async () => {
     const image = await ensureFirstBootDisk();

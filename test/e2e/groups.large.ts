@@ -9,7 +9,6 @@ import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { addUpgradeRepository } from './upgrade-packages.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
 import { Client, serveImages, taskNodes, WEB_SERVER } from './web-load.ts';
@@ -36,7 +35,6 @@ describe.skipIf(skipReason !== null)('a declared cluster', { timeout: 20 * MINUT
   const belt = session.belt.bind(session);
   // The client runs on a node outside all groups, which is never changed.
   const client = new Client(session, { node: 'eye' });
-  asOneSession();
 
   const file = (name: string): string => path.join(session.folder, name);
   /** The cluster file's settings for the workers and for all engines. The engines start at an old version. */

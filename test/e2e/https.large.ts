@@ -1,7 +1,6 @@
 /** The `traefik` template. It is not a chapter in CI, because every node unpacks its large images. */
 import { afterAll, beforeAll, describe } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { application } from './production/application.ts';
 import { ProductionCluster } from './production/cluster.ts';
 import { https } from './production/https.ts';
@@ -9,7 +8,6 @@ import { skipReason } from './stage.ts';
 
 describe.skipIf(skipReason !== null)('HTTPS', () => {
   const cluster = new ProductionCluster();
-  asOneSession();
   beforeAll(() => cluster.open());
   afterAll(() => cluster.close());
 

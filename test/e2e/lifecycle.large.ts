@@ -8,7 +8,6 @@ import { clusterFile, composeFile, HOST_PATH, IMAGES, SERVICES, STACK } from '..
 import { generate } from '../lifecycle/history.ts';
 import { launch } from '../lifecycle/launch.ts';
 import { DB_TAR } from './database.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason } from './stage.ts';
 import { Random } from '../sim/random.ts';
@@ -83,7 +82,6 @@ describe.skipIf(skipReason !== null).each(KINDS)(
   { timeout: 1_200_000 },
   (own) => {
     const { seeds, historyOf, stopSeconds } = own;
-    asOneSession();
     const session = new Session('life1');
     const file = (name) => path.join(session.folder, name);
     const edits = {};

@@ -4,7 +4,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 
 import { exits, buildSmall, IMAGE, must } from './applications/kit.ts';
-import { asOneSession } from './one-session.ts';
 import { eventually, ProductionCluster } from './production/cluster.ts';
 import { skipReason } from './stage.ts';
 import { Session } from './session.ts';
@@ -39,7 +38,6 @@ describe.skipIf(skipReason !== null)('logs', { timeout: 900_000 }, () => {
       `docker service create -d --no-resolve-image --stop-signal KILL --restart-delay 1s --name ${name} ${flags} ${IMAGE} sh -c '${script}'`,
     );
 
-  asOneSession();
   beforeAll(async () => {
     if (!existsSync(cluster.file('.belt'))) {
       cluster.write('belt.cluster.yml', `cluster: ${cluster.cluster}\n${DECLARATION}`);

@@ -9,7 +9,6 @@ import { HandMadeSwarm } from './hand-made-swarm.ts';
 import { installPackage } from './installed-package.ts';
 import { startRegistry } from './npm-registry.ts';
 import { startMinio } from './minio.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { writeWebContext } from './stack-images.ts';
 import { sh, skipReason } from './stage.ts';
@@ -34,7 +33,6 @@ describe.skipIf(skipReason !== null)('a lost computer', { timeout: 1_800_000 }, 
   let store;
   let token;
   let lockOut;
-  asOneSession();
 
   const problems = async () => JSON.parse((await fresh.tried('swarm status --json')).stdout).problems;
   const withToken = () => fresh.shell(`BELT_TOKEN=${token} "${fresh.program}" stack ls`);

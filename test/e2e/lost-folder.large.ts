@@ -6,7 +6,6 @@ import { copyFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
 
@@ -15,7 +14,6 @@ const MINUTES = 60_000;
 describe.skipIf(skipReason !== null)('a swarm and its folder', { timeout: 15 * MINUTES }, () => {
   const before = new Session('lost');
   const after = new Session('lost');
-  asOneSession();
   afterAll(async () => {
     await after.close();
     await before.close();

@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe } from 'vitest';
 import { backupFormats } from './one-server/backup-formats.ts';
 import { exited } from './one-server/exited.ts';
 import { logins } from './one-server/logins.ts';
-import { asOneSession } from './one-session.ts';
 import { ProductionCluster } from './production/cluster.ts';
 import { skipReason } from './stage.ts';
 import { recoverData } from './one-server/recover-data.ts';
@@ -29,8 +28,5 @@ describe.skipIf(skipReason !== null)('one server', () => {
   afterAll(() => cluster.close());
 
   for (const [name, chapter] of Object.entries({ recoverData, completeBackups, exited, logins, backupFormats }))
-    describe(`${name}:`, () => {
-      asOneSession();
-      chapter(cluster);
-    });
+    describe(`${name}:`, () => chapter(cluster));
 });

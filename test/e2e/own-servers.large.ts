@@ -1,7 +1,6 @@
 /** The life of a site on own servers. BELT_E2E_KEEP=DIR keeps them, so that `-t 'own servers NAME:'` can run one chapter. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { project } from './own-servers/project.ts';
 import { Site } from './own-servers/site.ts';
 import { sh, skipReason, until } from './stage.ts';
@@ -16,10 +15,7 @@ describe.skipIf(skipReason !== null)('own servers', () => {
   afterAll(() => (kept === undefined ? site.close() : undefined));
 
   for (const [name, chapter] of Object.entries({ project, grow, invite, replace }))
-    describe(`${name}:`, () => {
-      asOneSession();
-      chapter(site);
-    });
+    describe(`${name}:`, () => chapter(site));
 });
 
 describe.skipIf(skipReason !== null)('a single server without the mesh', () => {

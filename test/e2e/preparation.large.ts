@@ -2,7 +2,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason } from './stage.ts';
 
@@ -19,7 +18,6 @@ describe.skipIf(skipReason !== null)('the preparation at boot', () => {
   const user = new Session('preparation');
   const stepsOf = async (name) =>
     JSON.parse(await user.belt(`bootstrap ${name} --json`))[0].steps.map(({ step }) => step);
-  asOneSession();
 
   beforeAll(async () => {
     writeFileSync(`${user.folder}/cloud-init.yml`, CLOUD_INIT);

@@ -10,7 +10,6 @@ import { takeOwnKey } from '../../src/bootstrap/first-contact.ts';
 import { createInjectedKey } from '../../src/provision/injected-key.ts';
 import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 import { waitForSsh } from '../../src/ssh/wait.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { sh, skipReason } from './stage.ts';
 
@@ -69,7 +68,6 @@ describe.skipIf(skipReason !== null)('prepared images', { timeout: 900_000 }, ()
     });
   }
 
-  asOneSession();
   afterAll(async () => {
     await session.tried(`cluster rm --yes --snapshots remove ${session.cluster}`);
     await session.close();

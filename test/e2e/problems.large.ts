@@ -5,7 +5,6 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
 import { buildSmall, QUICK, SERVER } from './applications/kit.ts';
-import { asOneSession } from './one-session.ts';
 import { eventually, ProductionCluster } from './production/cluster.ts';
 import { skipReason } from './stage.ts';
 
@@ -29,7 +28,6 @@ describe.skipIf(skipReason !== null)('problems', { timeout: 900_000 }, () => {
   const controllerProcess = () => cluster.inside('mg0', "grep -l -- '--controlle[r]' /proc/[0-9]*/cmdline; true");
   let started;
 
-  asOneSession();
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.printDiagnostics().then(() => console.log(notices))));
   beforeAll(async () => {
     await cluster.belt(`cluster new --driver docker ${cluster.cluster}`);

@@ -4,7 +4,6 @@
  */
 import { afterAll, beforeAll, beforeEach, describe } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { application } from './production/application.ts';
 import { backups } from './production/backups.ts';
 import { ProductionCluster } from './production/cluster.ts';
@@ -39,7 +38,6 @@ const CHAPTERS = {
 
 describe.skipIf(skipReason !== null)('production', { timeout: 900_000 }, () => {
   const cluster = new ProductionCluster(process.env['BELT_E2E_KEEP']);
-  asOneSession();
   cluster.failOnTimeouts();
   beforeAll(() => cluster.open());
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.printDiagnostics()));

@@ -1,7 +1,6 @@
 /** Each way to start or grow a swarm on servers with only public addresses keeps its traffic and its ports private. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { PublicSite } from './public-servers/site.ts';
 import { sh, skipReason, until } from './stage.ts';
 
@@ -10,7 +9,6 @@ const BLOCK_MESH = 'INPUT -p udp --dport 51820 -j DROP';
 function withSite(title, servers, define) {
   describe.skipIf(skipReason !== null)(title, () => {
     const site = new PublicSite([...servers, 'stranger'], `public-${title.split(/\W/)[0]}`);
-    asOneSession();
     beforeAll(() => site.open());
     afterAll(() => site.close());
     define(site, site.user);

@@ -8,7 +8,6 @@ import path from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 
 import { expireCertificates } from './expire-certificates.ts';
-import { asOneSession } from './one-session.ts';
 import { killWhileFrozen } from './processes.ts';
 import { skipReason, until } from './stage.ts';
 import { WorkingSwarm } from './working-swarm.ts';
@@ -22,7 +21,6 @@ describe.skipIf(skipReason !== null)(`recovery of a ${SIZE} swarm`, { timeout: 1
   /** The swarm whose folder manages the current machines, so that each test can run without the earlier ones. */
   let current = swarm;
   const { workers, managerRange: mg, workerRange: nodes } = swarm;
-  asOneSession();
   afterAll(async () => {
     await other.close();
     await swarm.close();

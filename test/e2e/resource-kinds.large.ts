@@ -10,7 +10,6 @@ import { parse, stringify } from 'yaml';
 
 import { KINDS } from '../../src/operations/resources/kinds.ts';
 import { DESTINATION, SAMPLES } from './kind-samples.ts';
-import { asOneSession } from './one-session.ts';
 import { WEB } from './production/application.ts';
 import { eventually, ProductionCluster } from './production/cluster.ts';
 import { Session } from './session.ts';
@@ -61,7 +60,6 @@ describe.skipIf(skipReason !== null)('resource kinds', { timeout: 1_200_000 }, (
     for (const { afterRestore } of samples) await afterRestore?.(cluster);
   }
 
-  asOneSession();
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.printDiagnostics()));
   beforeAll(async () => {
     declare();

@@ -4,7 +4,6 @@
  */
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason } from './stage.ts';
 
@@ -13,7 +12,6 @@ const MINUTES = 60_000;
 describe.skipIf(skipReason !== null)('a swarm without a manager', { timeout: 15 * MINUTES }, () => {
   const session = new Session('restore');
   const belt = session.belt.bind(session);
-  asOneSession();
   afterAll(() => session.close(), 2 * MINUTES);
 
   test('is formed, backed up, and loses all managers', async () => {

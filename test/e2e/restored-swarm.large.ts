@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { BELT } from '../program.ts';
 import { releasedProgram } from '../release/released-agent.ts';
-import { asOneSession } from './one-session.ts';
 import { Site } from './own-servers/site.ts';
 import { sh, skipReason, until } from './stage.ts';
 
@@ -15,7 +14,6 @@ const RAFT_SETTINGS = "docker info -f '{{json .Swarm.Cluster.Spec.Raft}} {{json 
 /** Leaves the machine vps1 on the host `spare`. `release` is the commit that does so, or null for this one. */
 function restoredSite(provider, release) {
   const site = new Site(['vps1', 'spare', 'second', 'third'], provider);
-  asOneSession();
   afterAll(() => (process.env['BELT_E2E_KEEP'] ? undefined : site.close()));
 
   beforeAll(async () => {

@@ -1,5 +1,5 @@
 /** Promotions and demotions while Docker or an agent is killed. Docker's own races decide which repair each one needs. */
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 
 import { AGENT, DOCKERD, MANAGERS, MINUTES, MOMENT, SWARM_FOLDER, useCrashCluster } from './crash-cluster.ts';
 import { skipReason, until } from './stage.ts';
@@ -7,9 +7,7 @@ import { skipReason, until } from './stage.ts';
 const PRINT_SUBJECT = `openssl x509 -noout -subject -in ${SWARM_FOLDER}/certificates/swarm-node.crt`;
 
 describe.skipIf(skipReason !== null)('a change of role', { timeout: 10 * MINUTES }, () => {
-  const { session, belt, agreed, killedDuring } = useCrashCluster('roles');
-  beforeAll(() => belt('swarm join mg0 node1'), 2 * MINUTES);
-  afterAll(() => belt('swarm leave --yes node1'), 2 * MINUTES);
+  const { session, belt, agreed, agreedAfterHealing, killedDuring } = useCrashCluster('roles', { workers: ['node1'] });
 
   /** The restarted engine may rejoin Docker's Raft with its old certificate. Runs the repair that belt then prints. */
   async function repairLeftoverMember() {
@@ -74,7 +72,7 @@ describe.skipIf(skipReason !== null)('a change of role', { timeout: 10 * MINUTES
     ['the agent of the node', 'it manages', AGENT, MOMENT.agentManages, MOMENT.worksOnly],
   ])('%s is killed when %s, and on the way back', async (_what, _when, victim, up, down) => {
     await killedDuring('swarm promote node1', 'node1', victim, up, victim === DOCKERD ? repairEmptyLog : undefined);
-    await agreed([...MANAGERS, 'node1'], []);
+    await agreedAfterHealing([...MANAGERS, 'node1'], []);
     // A demotion cannot finish while Docker still counts the engine, so the repair comes before the rerun.
     const repair = victim === DOCKERD ? repairLeftoverMember : undefined;
     await killedDuring('swarm demote node1', 'node1', victim, down, repair);
@@ -96,7 +94,7 @@ describe.skipIf(skipReason !== null)('a change of role', { timeout: 10 * MINUTES
           : ((await session.nodes()).find((node) => node.managerStatus === 'leader')?.name ?? '');
       // node1 may be the leader, and its engine stops answering about nodes as soon as it is demoted.
       await killedDuring(line, leader, victim, `${roleIs(role)} || ${MOMENT.worksOnly}`, repairAfterElection);
-      await agreed(managers, workers);
+      await agreedAfterHealing(managers, workers);
     }
   });
 
@@ -144,4 +142,6 @@ describe.skipIf(skipReason !== null)('a change of role', { timeout: 10 * MINUTES
     }
     await agreed(MANAGERS, ['node1']);
   });
+
+  test('the node leaves after all these changes', () => belt('swarm leave --yes node1'));
 });

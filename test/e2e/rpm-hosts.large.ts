@@ -7,7 +7,6 @@ import path from 'node:path';
 
 import { afterAll, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { skipReason, until } from './stage.ts';
 
@@ -65,7 +64,6 @@ mkdir /root/hidden && mv /usr/bin/apt-get /usr/bin/dpkg-query /root/hidden/
 describe.skipIf(skipReason !== null)('hosts with RPM packages', { timeout: 10 * MINUTES }, () => {
   const session = new Session('rpms');
   const hosts = ['fedora', 'suse'];
-  asOneSession();
   afterAll(() => session.close());
 
   test('install the engine with their package manager, and form a swarm', async () => {

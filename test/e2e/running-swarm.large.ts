@@ -8,7 +8,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { addUpgradeRepository } from './upgrade-packages.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
@@ -35,7 +34,6 @@ interface Entry {
 describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, { timeout: 20 * MINUTES }, () => {
   const session = new Session('living');
   const belt = session.belt.bind(session);
-  if (process.env['BELT_E2E_CONTINUE'] === undefined) asOneSession();
 
   // The clients run on a dedicated node, which is never changed.
   const clients = ['web', 'everywhere'].map((service) => new Client(session, { node: 'eye', service }));
@@ -201,7 +199,7 @@ describe.skipIf(skipReason !== null)(`a running swarm of ${TOPOLOGY}+${COUNT}`, 
     await belt('swarm unlock-key --keep');
     await belt(`kill --yes --force ${ALL}`);
     await belt(`start ${ALL}`);
-    await session.shown('mg0', MANAGERS, MANAGERS + WORKERS + 1, 5 * MINUTES);
+    await session.stable('mg0', MANAGERS, MANAGERS + WORKERS + 1, 5 * MINUTES);
     expect((await session.tried('swarm status')).stderr).not.toMatch(/locked/);
     // For a while, Docker's DNS still returns tasks that died with their machines.
     await until('no request fails any more', 3 * MINUTES, async () => {

@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { exits, QUICK } from './applications/kit.ts';
 import { HandMadeSwarm } from './hand-made-swarm.ts';
-import { asOneSession } from './one-session.ts';
 import { query, writePostgresContext } from './postgres.ts';
 import { writeWebContext } from './stack-images.ts';
 import { sh, skipReason, until } from './stage.ts';
@@ -43,7 +42,6 @@ describe.skipIf(skipReason !== null)('a server that is in use', () => {
   let user;
   let address;
   let token;
-  asOneSession();
 
   const onServer = (script, input) => hosts.on('vps', script, input);
   const write = (content, name = 'compose.yaml') =>

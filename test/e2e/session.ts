@@ -12,6 +12,7 @@ import { beforeEach, expect } from 'vitest';
 import type { ClusterTag } from '../../src/machines/machine.ts';
 import { BELT } from '../program.ts';
 import { SHARED_CACHE } from '../shared-cache.ts';
+import { AGENT_PACE, untilStable } from '../until.ts';
 import { sh, until, type Said } from './stage.ts';
 import { withTimeouts } from './timeouts.ts';
 
@@ -26,6 +27,11 @@ export interface Node {
   readonly managerStatus: string | null;
   readonly dockerId: string | null;
 }
+
+const isComplete = (rows: readonly string[], managers: number, ready: number): boolean =>
+  rows.length === ready &&
+  rows.every((row) => / Ready Active/.test(row)) &&
+  rows.filter((row) => / (Leader|Reachable)$/.test(row)).length === managers;
 
 export class Session {
   readonly folder: string;
@@ -146,17 +152,29 @@ export class Session {
     try {
       return await until(`${managers} managers, ${ready} ready in Docker`, ms, async () => {
         rows = await this.dockerNodes(by);
-        return (
-          rows.length === ready &&
-          rows.every((row) => / Ready Active/.test(row)) &&
-          rows.filter((row) => / (Leader|Reachable)$/.test(row)).length === managers &&
-          rows
-        );
+        return isComplete(rows, managers, ready) && rows;
       });
     } catch (error) {
       console.log(rows.join('\n'), (await this.tried('swarm status')).stderr);
       throw error;
     }
+  }
+
+  /** Like {@link shown}, after a healed fault: the agents are ready too, and both leaders outlast an election timeout. */
+  async stable(by: string, managers: number, ready: number, ms = 3 * MINUTES): Promise<void> {
+    await untilStable(`${managers} managers, ${ready} ready`, ms, async () => {
+      const rows = await this.dockerNodes(by);
+      const agents = (await this.nodes()).map(({ name, status, managerStatus }) => ({ name, status, managerStatus }));
+      if (isComplete(rows, managers, ready) && agents.every(({ status }) => status === 'ready'))
+        return { rows, agents };
+      throw new Error(JSON.stringify({ rows, agents }));
+    });
+  }
+
+  /** Waits until an agent that has returned stays ready. This suffices if no engine of a manager was away. */
+  async stableAgent(machine: string): Promise<void> {
+    const isReady = async () => (await this.nodes()).some(({ name, status }) => name === machine && status === 'ready');
+    await untilStable(`the agent of ${machine} is ready`, 2 * MINUTES, isReady, AGENT_PACE);
   }
 
   async timed<T>(what: string, act: () => Promise<T>): Promise<T> {

@@ -4,7 +4,6 @@ import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { HandMadeSwarm } from './hand-made-swarm.ts';
-import { asOneSession } from './one-session.ts';
 import { skipReason, until } from './stage.ts';
 
 const MANAGERS = ['m1', 'm2', 'm3'];
@@ -21,7 +20,6 @@ describe.skipIf(skipReason !== null)('servers that limit SSH', () => {
   const site = new HandMadeSwarm([...MANAGERS, ...WORKERS], 'ssh-limits');
   const { user } = site;
   const [busy, penalizing, limited] = [0, 1, 2].map((kind) => site.names.filter((_, at) => at % 3 === kind));
-  asOneSession();
 
   const ssh = (name, login = 'root') =>
     user.shell(

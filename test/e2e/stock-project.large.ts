@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { releasedProgram } from '../release/released-agent.ts';
 import { ensureOperatorFiles } from '../vm/stock/images.ts';
 import { StockSite } from '../vm/stock/site.ts';
-import { asOneSession } from './one-session.ts';
 import { writePostgresContext } from './postgres.ts';
 import { skipReason, until } from './stage.ts';
 
@@ -56,7 +55,6 @@ describe.skipIf(skipReason !== null)('a Compose project with a development setup
   /** The number of the server that has the stack. */
   let at = 0;
   let colleague;
-  asOneSession();
 
   const write = (name, text, folder = site.folder) => writeFileSync(path.join(folder, name), text);
   const inside = (service, script) =>

@@ -5,7 +5,6 @@ import path from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
 import { StockSite } from '../vm/stock/site.ts';
-import { asOneSession } from './one-session.ts';
 import { send, underLoad } from './site-server.ts';
 import { skipReason, until } from './stage.ts';
 
@@ -16,7 +15,6 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
   const site = new StockSite();
   /** The number of the server that has the site. */
   let at = 0;
-  asOneSession();
 
   const target = (page) => ({ ...site.rig.tls('shop', site.servers.addressOf(at)), path: `/cgi-bin/${page}` });
   const awaitRows = () =>

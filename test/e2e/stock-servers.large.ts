@@ -6,14 +6,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { releasedProgram } from '../release/released-agent.ts';
 import { StockSite } from '../vm/stock/site.ts';
-import { asOneSession } from './one-session.ts';
 import { skipReason } from './stage.ts';
 
 const BELT_PORTS = ['2376/tcp', '2378/tcp'];
 
 describe.skipIf(skipReason !== null)('a server behind NAT that 0.5.0 adopted', () => {
   const site = new StockSite();
-  asOneSession();
 
   beforeAll(async () => {
     await site.open();
@@ -43,7 +41,6 @@ describe.skipIf(skipReason !== null)('a server behind NAT that 0.5.0 adopted', (
 
 describe.skipIf(skipReason !== null)('stock servers in one private network', () => {
   const site = new StockSite();
-  asOneSession();
 
   const login = (at) => `admin@${site.servers.addressOf(at)}`;
   const nodes = async () => JSON.parse(await site.run('belt swarm nodes --json')).map(({ name }) => name);

@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { quoted } from '../lab/checks.ts';
 import { ensureOperatorFiles } from '../vm/stock/images.ts';
 import { StockSite } from '../vm/stock/site.ts';
-import { asOneSession } from './one-session.ts';
 import { skipReason, until } from './stage.ts';
 
 const REGIONS = { mg0: 'a', mg1: 'b', mg2: 'c', node1: 'd' };
@@ -66,7 +65,6 @@ async function writeProject(folder) {
 
 describe.skipIf(skipReason !== null)('a Compose project on a swarm of stock servers', () => {
   const site = new StockSite();
-  asOneSession();
 
   /** The number of each node's server. The restore moves nodes to new servers. */
   const numbers = { mg0: 0, mg1: 1, mg2: 2, node1: 3 };

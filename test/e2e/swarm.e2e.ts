@@ -12,7 +12,6 @@ import { DASHBOARD_CHECK, ROOT } from '../install/context.ts';
 import { dockerPortTests } from './docker-port.ts';
 import { installPackage, NEWEST_NODE } from './installed-package.ts';
 import { PINNED, PINNED_FILE, startRegistry } from './npm-registry.ts';
-import { asOneSession } from './one-session.ts';
 import { Session } from './session.ts';
 import { writeWebContext } from './stack-images.ts';
 import { sh, skipReason, until } from './stage.ts';
@@ -80,7 +79,6 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
     }
   }
 
-  asOneSession();
   user.failOnTimeouts();
   beforeAll(async () => {
     registry = await startRegistry();
@@ -195,12 +193,7 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
   test('a rebooted manager returns by itself', async () => {
     user.expectOutage();
     await user.belt('restart mg2 --yes');
-    // The other managers take a moment to notice that it was away.
-    await user.shown('mg2', 3, 5);
-    await user.shown('mg0', 3, 5);
-    await until('every agent is ready', 60_000, async () =>
-      (await user.nodes()).every(({ status }) => status === 'ready'),
-    );
+    await user.stable('mg2', 3, 5);
   });
 
   test('managers-lost.sh recovers from the loss of two managers', async () => {

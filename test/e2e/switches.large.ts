@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { BELT } from '../program.ts';
 import { releasedProgram } from '../release/released-agent.ts';
 import { DiskCluster } from './disk-cluster.ts';
-import { asOneSession } from './one-session.ts';
 import { eventually } from './production/cluster.ts';
 import { sh, skipReason } from './stage.ts';
 
@@ -36,7 +35,6 @@ describe.skipIf(skipReason !== null)('a disk of a cluster that 0.5.0 has created
   let first;
   let second;
   let rejected;
-  asOneSession();
 
   const formerDisks = async () => (await cluster.read('disk ls')).filter(({ status }) => status !== 'in use');
 
@@ -92,7 +90,6 @@ describe.skipIf(skipReason !== null)('the copies on two nodes', { timeout: 1_200
   let second;
   let former;
   let successor;
-  asOneSession();
 
   const isReady = (name) => async () =>
     (await cluster.nodes()).some((one) => one.name === name && one.status === 'ready');

@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ZONE } from '../domains/knot.ts';
 import { Reader, sectionsOf, Terminal } from '../tutorial.ts';
 import { StockSite } from '../vm/stock/site.ts';
-import { asOneSession } from './one-session.ts';
 import { skipReason, until } from './stage.ts';
 import { buildTutorialImages } from './tutorial-images.ts';
 
@@ -24,7 +23,6 @@ describe.skipIf(skipReason !== null)('the application tutorial', () => {
   let you;
   /** The number of the server that is the manager. */
   let manager = 1;
-  asOneSession();
 
   const home = (...names) => path.join(site.operator.home, ...names);
   const colleagueHome = (...names) => home('colleague', ...names);

@@ -11,7 +11,6 @@ import { fetchTls, startPebble } from './acme.ts';
 import { DiskCluster } from './disk-cluster.ts';
 import { startDomainRig } from './domain-rig.ts';
 import { startMinio } from './minio.ts';
-import { asOneSession } from './one-session.ts';
 import { awaitCompleteBackup, DESTINATION } from './production/backups.ts';
 import { awaitMembers, balancer } from './production/clients.ts';
 import { eventually, MANAGERS, ProductionCluster } from './production/cluster.ts';
@@ -39,7 +38,6 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.4.0', { timeout: 1_800_
   let pebble;
   let tls;
   let oldBackup;
-  asOneSession();
 
   const page = async () => (await fetchTls(tls)).trim();
   const awaitPage = (text) => eventually(`the site shows "${text}"`, async () => (await page()) === text);
@@ -156,7 +154,6 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.5.0', { timeout: 1_800_
   let oldBackup;
   let oldRows;
   let tasks;
-  asOneSession();
 
   const awaitPage = () => eventually('the site answers', async () => (await rig.fetch('shop', address)) === 'shop');
   const controllerDigest = () =>

@@ -7,7 +7,6 @@ import { startDomainRig } from './domain-rig.ts';
 import { installPackage } from './installed-package.ts';
 import { startRegistry } from './npm-registry.ts';
 import { startMinio } from './minio.ts';
-import { asOneSession } from './one-session.ts';
 import { Site } from './own-servers/site.ts';
 import { eventually } from './production/cluster.ts';
 import { writeWebContext } from './stack-images.ts';
@@ -34,7 +33,6 @@ describe.skipIf(skipReason !== null)('the upgrade from 0.6.0', { timeout: 1_800_
   let token;
   let tasks;
   let oldBackup;
-  asOneSession();
 
   const status = async () => JSON.parse((await user.tried('swarm status --json')).stdout);
   const readTasks = () => site.on('spare', "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -q | sort)");

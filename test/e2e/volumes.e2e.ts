@@ -5,7 +5,6 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { startMoto } from '../fakes/moto.ts';
-import { asOneSession } from './one-session.ts';
 import { PostgresWriter, query, writePostgresContext } from './postgres.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
@@ -73,7 +72,6 @@ for name in ['..', *sorted(os.listdir())]:
 import { archivesIn } from '../formats/old-writer.ts';
 
 describe.skipIf(skipReason !== null)('volumes', { timeout: 600_000 }, () => {
-  asOneSession();
   const session = new Session('volumes');
   const write = (name, text) => writeFileSync(path.join(session.folder, name), text);
   const json = async (command) => JSON.parse(await session.belt(`${command} --json`));

@@ -3,7 +3,6 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 
-import { asOneSession } from './one-session.ts';
 import { PostgresWriter, query, writePostgresContext } from './postgres.ts';
 import { Session } from './session.ts';
 import { sh, skipReason, until } from './stage.ts';
@@ -18,7 +17,6 @@ const DATABASE = {
 };
 
 describe.skipIf(skipReason !== null)('volumes when their node goes', { timeout: 900_000 }, () => {
-  asOneSession();
   const session = new Session('moves');
   const addresses = [];
   let writer;

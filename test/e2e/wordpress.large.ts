@@ -10,7 +10,6 @@ import { ZONE } from '../domains/knot.ts';
 import { must } from './applications/kit.ts';
 import { startDomainRig } from './domain-rig.ts';
 import { HandMadeSwarm } from './hand-made-swarm.ts';
-import { asOneSession } from './one-session.ts';
 import { OPTIONS, sh, skipReason, until } from './stage.ts';
 
 const DOMAIN = `blog.${ZONE}`;
@@ -26,7 +25,6 @@ describe.skipIf(skipReason !== null)('the wordpress template', { timeout: 1_800_
   const file = (name) => path.join(user.folder, name);
   let rig;
   let server = 'vps';
-  asOneSession();
 
   /** Requests a page like a browser: with cookies, following redirects, and trusting only the test's CA. */
   const browse = (page, flags = '') => {

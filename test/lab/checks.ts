@@ -1,5 +1,5 @@
 /** Checks shared by all scenarios: node readiness, page fetches and network paths. */
-import { until } from '../e2e/stage.ts';
+import { until, untilStable } from '../until.ts';
 import type { LabSession } from './session.ts';
 
 /** The text on every task's page. The first half comes from a secret, the rest from a config. */
@@ -14,6 +14,15 @@ export async function waitUntilReady(session: LabSession, node: string): Promise
     return (JSON.parse(stdout) as { name: string; status: string }[]).some(
       ({ name, status }) => name === node && status === 'ready',
     );
+  });
+}
+
+/** Waits until Docker lists every node as healthy under one leader, for longer than an election timeout. */
+export async function waitUntilStable(session: LabSession): Promise<void> {
+  await untilStable("Docker's nodes are healthy", 240_000, async () => {
+    const format = '{{.Hostname}} {{.Status}} {{.ManagerStatus}}';
+    const { stdout } = await session.beltQuietly(`docker node ls --format '${format}'`);
+    return stdout.includes('Leader') && !/Down|Unknown|Unreachable/.test(stdout) && stdout;
   });
 }
 

@@ -2,7 +2,7 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { until } from '../e2e/stage.ts';
 import { requestContinuously } from './client.ts';
-import { checkPaths, waitForOverlayTraffic, nodeAddresses, quoted } from './checks.ts';
+import { checkPaths, waitForOverlayTraffic, nodeAddresses, quoted, waitUntilStable } from './checks.ts';
 import { type Namespace, namespacePath } from './namespaces.ts';
 import { probe } from './probe.ts';
 import { BELT, type LabSession } from './session.ts';
@@ -89,6 +89,7 @@ export async function partitionRegion(session: LabSession): Promise<void> {
   await session.belt('docker service update --detach --label-add while=cut web');
   await session.lab.partition();
   await waitForOverlayTraffic(session, nodes, 240_000);
+  await waitUntilStable(session);
 }
 
 /** Powers off Docker's leader. Another manager takes over, and the former leader rejoins. */
@@ -107,6 +108,7 @@ export async function killLeader(session: LabSession): Promise<void> {
     session.comment(`leader ${leader} is off; a new leader took over after ${seconds(startedAt)} s`);
   });
   await waitForOverlayTraffic(session, nodes, 240_000);
+  await waitUntilStable(session);
 }
 
 const seconds = (startedAt: number): string => ((performance.now() - startedAt) / 1000).toFixed(0);

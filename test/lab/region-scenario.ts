@@ -6,6 +6,7 @@ import path from 'node:path';
 import { continueAfterRecovery } from '../after-recovery.ts';
 import { query, writePostgresContext } from '../e2e/postgres.ts';
 import { until } from '../until.ts';
+import { waitUntilStable } from './checks.ts';
 import { OPERATOR, OUTSIDER } from './model.ts';
 import { namespacePath, serve } from './namespaces.ts';
 import { BELT, ECHO_PORT } from './session.ts';
@@ -137,6 +138,7 @@ async function failWithoutTrace(session, application, { lost, script, relocate }
     240_000,
     async () => (await session.shell(`"${BELT}" network apply`)).code === 0,
   );
+  await waitUntilStable(session);
   assert.equal((await runScript(session, script)).code, 5);
   application.rows = ROWS + 10;
   await application.checkRows();

@@ -4,7 +4,7 @@
  * cause.
  */
 import { until } from '../e2e/stage.ts';
-import { checkPaths, closedPaths, waitForOverlayTraffic, waitUntilReady, SECRET } from './checks.ts';
+import { checkPaths, closedPaths, waitForOverlayTraffic, waitUntilReady, waitUntilStable, SECRET } from './checks.ts';
 import { namespacePath, run, serve } from './namespaces.ts';
 import { declareFromNothing } from './declared-scenario.ts';
 import { loseEverything, loseFolder, loseManagers } from './restore-steps.ts';
@@ -93,6 +93,7 @@ async function restartAll(session: LabSession): Promise<void> {
   await session.lab.settled();
   await session.belt(`start ${nodes.join(' ')}`);
   await waitForOverlayTraffic(session, nodes, 240_000);
+  await waitUntilStable(session);
   await session.belt('docker node ls');
 }
 
@@ -104,6 +105,7 @@ async function restartAllExternally(session: LabSession): Promise<void> {
   }
   await until('the agents are updated', 120_000, async () => (await session.tryBelt('network apply')).code === 0);
   await waitForOverlayTraffic(session, await session.nodes(), 240_000);
+  await waitUntilStable(session);
 }
 
 /** The plain docker client, pointed at a machine by `belt env`. */

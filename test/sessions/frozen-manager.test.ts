@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
+import { AGENT_PACE, untilStable } from '../until.ts';
 
 const site = new CrashSite();
 
@@ -26,8 +27,8 @@ test('a manager that was frozen during a CA rotation receives the new CA', {
   expect(blocked.stderr).toMatch(/^next: belt start mg1$/m);
   await site.done('start mg1');
   await site.done('certs rotate --timeout 30s');
-  const { reachable } = JSON.parse(await site.done('swarm status --json')) as { reachable: number };
-  expect(reachable).toBe(3);
+  const isComplete = async () => JSON.parse(await site.done('swarm status --json')).reachable === 3;
+  await untilStable('three managers are reachable', 30_000, isComplete, AGENT_PACE);
   // Its outdated log must not make it sign itself another certificate with the previous CA.
   expect((await site.done('certs ls')).match(/^mg1 +manager .*CA replaced/gm)).toHaveLength(1);
 });

@@ -13,21 +13,13 @@ const DAY = 86_400_000;
 const NODES = ['mg0', 'mg1', 'mg2', 'node1', 'node2'];
 
 let team;
-let hasFailed = false;
 beforeAll(async () => {
   team = await startTeam();
 }, 180_000);
 afterAll(() => team?.close(), 60_000);
 
 /** Each step builds on the ones before it. */
-const step = (title, run) =>
-  test(title, { timeout: 300_000 }, async ({ skip, onTestFailed }) => {
-    skip(hasFailed, 'An earlier step has failed.');
-    onTestFailed(() => {
-      hasFailed = true;
-    });
-    await run();
-  });
+const step = (title, run) => test(title, { timeout: 300_000 }, run);
 
 const json = async (who, command) => JSON.parse((await team.job(who, `${command} --json`)).stdout);
 const keyOf = (checkout, file) => readFileSync(path.join(checkout.keys, file), 'utf8');

@@ -96,6 +96,7 @@ export function data(cluster) {
     await eventually(`${home} is ready`, async () =>
       (await cluster.inside('mg0', `docker node inspect -f '{{.Status.State}}' ${home}`)).includes('ready'),
     );
+    await cluster.stableAgent(home);
     const { data } = await cluster.json('backup create');
     expect(data.filter(({ name }) => name === 'ledger_rows')).toMatchObject([{ node: other }]);
   });

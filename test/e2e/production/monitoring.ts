@@ -179,7 +179,7 @@ export function monitoring(cluster) {
   test('belt monitor rm leaves no service, secret or valid certificate', async () => {
     cluster.expectOutage();
     await cluster.belt('start mg0 mg1');
-    await cluster.shown('mg2', 3, 5);
+    await cluster.stable('mg2', 3, 5);
     await cluster.belt('monitor rm --yes');
     expect([await cluster.docker('mg2', 'service ls -q'), await cluster.docker('mg2', 'secret ls -q')]).toEqual([
       '',

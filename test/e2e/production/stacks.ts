@@ -196,6 +196,7 @@ export function stacks(cluster) {
     );
     expect(await cluster.belt('service exec late -- cat /www/index.html </dev/null')).toBe('two');
     await cluster.belt(`exec ${spare} -- systemctl start belt-agent </dev/null`);
+    await cluster.stableAgent(spare);
     await cluster.belt('docker service rm late </dev/null');
   });
 
