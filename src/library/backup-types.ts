@@ -34,7 +34,7 @@ export interface CreateBackupRequest extends BackupStore {
   readonly full?: boolean;
   /** Stop the source engine instead of freezing it. Requires confirmation. */
   readonly cold?: boolean;
-  /** Replace the cluster's backup key with this folder's, or with `identity`. */
+  /** Replace the cluster's backup key with a new one, or with `identity`. */
   readonly newKey?: boolean;
 }
 
@@ -50,7 +50,7 @@ export interface ScheduleBackupsRequest extends Omit<CreateBackupRequest, 'full'
   readonly instanceRole?: boolean;
   /** How long to wait for the first backup. Default: `10m`. */
   readonly timeout?: string;
-  /** Replace the cluster's backup key with this folder's, or with `identity`. */
+  /** Replace the cluster's backup key with a new one, or with `identity`. */
   readonly newKey?: boolean;
 }
 

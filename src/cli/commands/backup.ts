@@ -35,7 +35,7 @@ import { formatBytes } from '../../range/bytes.ts';
 import { hasStore } from '../../workspace/write-keys.ts';
 
 const KEEP = { keep: text('Backups to keep, such as 10 or last=6,daily=7,weekly=4,monthly=0 (the default)') } as const;
-const NEW_KEY = { 'new-key': flag("Replace the cluster's backup key with this folder's, or with --identity") } as const;
+const NEW_KEY = { 'new-key': flag("Replace the cluster's backup key with a new one, or with --identity") } as const;
 
 export const create = defineCommand({
   options: {

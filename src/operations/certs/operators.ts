@@ -23,6 +23,7 @@ import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { writeSecretFiles } from '../keys/secret-files.ts';
 import { noteKeyHolder, warnOfKeys } from './key-holders.ts';
 import { noteUnrecorded, recordPending } from './unrecorded.ts';
+import { TOKEN_PREFIX } from '../../planning/tokens/grant.ts';
 
 /** Another operator, whose certificate, key and root certificate are written to a directory. */
 export interface OtherOperator {
@@ -123,6 +124,16 @@ async function recordIssued(
   return { serial, notAfter: new Date(notAfter).toISOString(), earlier };
 }
 
+function notFound(which: string): BeltError {
+  if (which.startsWith(TOKEN_PREFIX))
+    return new BeltError('failed', `Deploy token ${which.slice(TOKEN_PREFIX.length)} not found`, {
+      hint: cmd`belt stack token`,
+    });
+  return new BeltError('failed', `No operator certificate has the name or serial number ${which}`, {
+    hint: cmd`belt certs ls`,
+  });
+}
+
 /** Revokes by operator or serial, and returns the serials. Throws `failed` (no match), `protected` (one's own). */
 export async function revokeOperator(ws: WorkspaceView, which: string): Promise<readonly string[]> {
   const { files } = ws.cluster();
@@ -138,10 +149,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
     const holder = [which, `${READER}${which}`].find((one) => operators.some(({ name }) => name === one));
     const isName = holder !== undefined;
     // A typo must not look like a successful revocation.
-    if (!isName && !operators.some(({ serial }) => serial === which))
-      throw new BeltError('failed', `No operator certificate has the name or serial number ${which}`, {
-        hint: cmd`belt certs ls`,
-      });
+    if (!isName && !operators.some(({ serial }) => serial === which)) throw notFound(which);
     await confirmFacts(ws, { readOnly: true });
     await propose(ws, stepOn('update', [holder ?? which], 'revoke the certificate'));
     const name = holder ?? operators.find(({ serial }) => serial === which)?.name;
