@@ -141,7 +141,7 @@ async function logInThrough(
   const login = await acquireLogin({
     route,
     endpoint: joinHostPort(hop.host, hop.port),
-    isUnchecked: options.isUnchecked === true,
+    skipsCheck: () => options.isUnchecked === true,
     accepts: (open) => fitsHop(hop, open),
     open: () => rememberingFailures(JSON.stringify(hops.map(expectationOf)), () => openLogin(hops, options)),
   });

@@ -46,6 +46,8 @@ export interface SshConnectOptions {
   readonly via?: ((host: string, port: number) => Promise<Duplex>) | undefined;
   /** Never reuses an open login, which keeps working after the server has stopped accepting its key. */
   readonly forceLogin?: boolean | undefined;
+  /** The login is opened for a later caller, which then skips the round trip that checks it. */
+  readonly isAhead?: boolean;
 }
 
 /** A private key that has been read. Opaque outside src/ssh. */

@@ -27,8 +27,8 @@ export interface LoginRequest {
   /** Whether an open login on this route has an acceptable host key and credential. */
   readonly accepts: (login: Login) => boolean;
   readonly open: () => Promise<Login>;
-  /** Skips the round trip that checks an open login. The caller notices a dead one, and calls `verify()`. */
-  readonly isUnchecked?: boolean;
+  /** Whether to skip the round trip that checks this open login. The caller then notices a dead one itself. */
+  readonly skipsCheck?: (login: Login) => boolean;
 }
 
 export interface SharedLogin extends Login {
@@ -73,7 +73,7 @@ export function holdLogins(): Disposable {
 
 /** Returns an open login, or opens one. Throws what `open` throws. */
 export async function acquireLogin(request: LoginRequest): Promise<SharedLogin> {
-  const { route, accepts, isUnchecked = false } = request;
+  const { route, accepts, skipsCheck } = request;
   for (;;) {
     const outcome = await opening.get(route);
     const found = [...entries].find((entry) => entry.route === route && accepts(entry.login));
@@ -85,7 +85,7 @@ export async function acquireLogin(request: LoginRequest): Promise<SharedLogin> 
 
     const shared = share(found);
     // The server may have rebooted or lost power since the last use.
-    if (isUnchecked || (await shared.verify())) return shared;
+    if (skipsCheck?.(found.login) || (await shared.verify())) return shared;
     shared.release();
   }
 }

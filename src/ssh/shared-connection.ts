@@ -14,6 +14,11 @@ export const LOGIN_MS = 45_000;
 /** A key that was learned over a login is only as trustworthy as that login, so a new login would prove nothing more. */
 const newHostKeys = new WeakMap<Login['client'], string>();
 
+/** The logins that were opened in advance, and that nobody has used yet. */
+const unusedLogins = new WeakSet<Login['client']>();
+/** How long such a login is used without a check, ms. */
+const FRESH_MS = 10_000;
+
 interface Sharing extends Pick<LoginRequest, 'route' | 'endpoint'> {
   /** Opens the transport. Its time does not count against the login's. */
   readonly dial: () => Promise<Duplex>;
@@ -27,8 +32,12 @@ export async function connectShared(options: SshConnectOptions, sharing: Sharing
   const open = async (): Promise<Login> => {
     const transport = dial();
     await transport.catch(() => undefined);
-    return logIn({ timeoutMs: LOGIN_MS, ...options, via: () => transport });
+    const login = await logIn({ timeoutMs: LOGIN_MS, ...options, via: () => transport });
+    if (options.isAhead === true) unusedLogins.add(login.client);
+    return login;
   };
+  const skipsCheck = ({ client, silentMs }: Login): boolean =>
+    options.isAhead === true || (unusedLogins.delete(client) && silentMs() < FRESH_MS);
   const accepts = ({ client, credential, hostKey }: Login): boolean =>
     !options.forceLogin &&
     credential === publicKey &&
@@ -36,7 +45,7 @@ export async function connectShared(options: SshConnectOptions, sharing: Sharing
       isPinned(options.hostKey.pinned, hostKey) ||
       options.hostKey.pinned.some((key) => key === newHostKeys.get(client)));
 
-  const shared = await acquireLogin({ route, endpoint, accepts, open });
+  const shared = await acquireLogin({ route, endpoint, accepts, open, skipsCheck });
   const connection = connectionOf(shared, machine);
   const ended = new AbortController();
   allowManyListeners(ended.signal);

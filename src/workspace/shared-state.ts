@@ -58,12 +58,13 @@ export function changeSharer(ws: Workspace, swarm: RecordClient | null): (only?:
       before[list] = after;
     }
   };
-  const publishOthers = async (client: RecordClient): Promise<void> => {
+  const publishDepartures = async (client: RecordClient): Promise<void> => {
     const machines = [...before.machines, ...before.hosts].map(({ machine }) => machine);
     if (managers.length > 1) await recordDepartures(ws, client, managers, machines);
     managers = agentCache(ws.cluster().files).managers;
-    await publishFacts(ws, client);
   };
+  const publishOthers = (client: RecordClient): Promise<unknown> =>
+    together(publishDepartures(client), publishFacts(ws, client));
   const publish = async (over: RecordClient, only?: 'machines'): Promise<void> => {
     const client: RecordClient = { cluster: (call, params) => over.cluster(call, params, { timeoutMs: SHARE_MS }) };
     await together(only === undefined && publishOthers(client), publishMachines(client));

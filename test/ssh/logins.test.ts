@@ -104,6 +104,18 @@ describe.skipIf(SSHD_MISSING !== false)('a command', { timeout: 120_000 }, () =>
     expect(sockets).toHaveLength(3);
   });
 
+  test('uses a login that was opened in advance without a check, but only once', async () => {
+    const { upstreams, open } = await begin();
+    await (await open({ isAhead: true })).close();
+    upstreams[0].pause();
+    await (await open()).close();
+
+    const second = open();
+    expect(await Promise.race([second, sleep(300, 'is checking')])).toBe('is checking');
+    upstreams[0].resume();
+    await (await second).close();
+  });
+
   test('replaces a lost login only once for all callers that notice it', async () => {
     const { sockets, open } = await begin();
     await (await open()).close();

@@ -96,6 +96,11 @@ export class Admission implements AsyncDisposable {
     await this.#awaitBatch();
   }
 
+  /** Whether every machine has finished its bootstrap, so that its record and its keys no longer change. */
+  get isPrepared(): boolean {
+    return this.#ready !== null && this.#pipeline.names.length === 0;
+  }
+
   /** Returns the outcomes in the order of the machines. */
   async join(): Promise<Outcome<Joined>[]> {
     await this.prepare();

@@ -1,4 +1,6 @@
 /** Joins machines to the swarm in bulk. Machines without an agent are bootstrapped first. */
+import { once } from 'es-toolkit/function';
+
 import { BeltError, type Outcome, cmd, NO_SWARM, isBeltError } from '../../errors.ts';
 import { together } from '../../concurrency/together.ts';
 import type { StateStore } from '../../state/store.ts';
@@ -115,6 +117,8 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
     const { steps, survey, network, machines } = planned;
     if (ws.choice.dryRun) endWithPreview(ws, { steps, network });
 
+    const sharesEarly = round === undefined && role === 'worker' && hasEngines(access, machines);
+    const share = once(async () => (sharesEarly ? shareEarly(ws, store) : undefined));
     let joined: Outcome<Joined>[] = [];
     await ws.during('join', 'joining nodes', machines.length, async (report) => {
       const { managers, intent } = planned;
@@ -126,7 +130,7 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
         drain: drainManagersAction(ws, swarm),
         bootstrap: () => admission.prepare(),
         join: async (_step, reportFailure) => {
-          joined = await admission.join();
+          [joined] = await together(admission.join(), admission.isPrepared ? share() : null);
           reportFailure(outcomeError(joined, 'joined')?.message ?? '');
         },
       };
@@ -137,12 +141,12 @@ function join(ws: Workspace, request: JoinSwarmRequest): Promise<Outcome<Joined>
       if (joiningManagers === undefined) await warnAfterJoin(ws, swarm, request.names);
       await warnOfJoinerConflicts(ws, swarm, machines);
     };
-    if (hasEngines(access, machines)) {
-      const sharing = round === undefined && role === 'worker' ? shareEarly(ws, store) : null;
-      [joined] = await together(confirmJoined(ws, access, joined, role), together(warn(), sharing));
-    }
-    if (round === undefined && !ws.signal.aborted && joined.some(({ ok }) => ok))
-      await afterNodesChanged(ws, swarm, store);
+    const finish = async (): Promise<void> => {
+      if (hasEngines(access, machines)) joined = await confirmJoined(ws, access, joined, role);
+      if (round === undefined && !ws.signal.aborted && joined.some(({ ok }) => ok))
+        await afterNodesChanged(ws, swarm, store);
+    };
+    await together(finish(), together(hasEngines(access, machines) ? warn() : null, share()));
     return joined;
   };
   return withSwarmAccess(ws, action, ws.choice.dryRun ? [] : request.names);

@@ -22,6 +22,8 @@ export interface OperationDefinition {
   readonly opensStore?: true;
   /** Its steps share no survey of the managers. */
   readonly addsManagers?: true;
+  /** It usually bootstraps all new machines, so their logins start before its arguments are resolved. */
+  readonly logsInAhead?: true;
   /** Afterwards belt tries the work that waits for a region. `patient` also asks the managers whether there is any. */
   readonly catchesUp?: 'brief' | 'patient';
   /** Without quorum, it asks the clouds and the machines for the cause. */
@@ -130,7 +132,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'swarm adopt': { ...EARLY, ...ANY_AGENT },
   'swarm form': { ...EARLY, ...JOINS, addsManagers: true },
   'swarm init': EARLY,
-  'swarm join': JOINS,
+  'swarm join': { ...JOINS, logsInAhead: true },
   'swarm nodes': { readsFirst: 'nodes', ...ANY_AGENT },
   'swarm promote': CATCHES_UP,
   'swarm rebuild': { ...OWN_REFRESH, ...CATCHES_UP, ...RECOVERS },

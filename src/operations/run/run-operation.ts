@@ -49,6 +49,11 @@ async function linkFor({ command }: Workspace): Promise<CommandLink | undefined>
   return link;
 }
 
+async function loginsFor(ws: Workspace): Promise<Disposable | undefined> {
+  if (definitionOf(ws.command).logsInAhead !== true) return undefined;
+  return (await import('../../workspace/access/log-in-ahead.ts')).logInAhead(ws);
+}
+
 /** The command itself reports an unusable folder. */
 function hasRestoreFile(ws: Workspace): boolean {
   try {
@@ -111,6 +116,7 @@ async function runOnCluster<T>(origin: Workspace, act: (ws: Workspace) => Promis
   const journal = new CommandJournal(origin);
   const ws = origin.with({ journal });
   const { inventory, precedesSwarm, movesContext, readsFirst, catchesUp, explainsOutage } = definitionOf(ws.command);
+  using _logins = await loginsFor(ws);
   // An operation that refreshes the inventory itself may select another cluster first.
   if (readsFirst !== undefined && inventory !== 'cached')
     await (await import('../../workspace/read-ahead.ts')).readAhead(ws, FIRST_READS[readsFirst]);

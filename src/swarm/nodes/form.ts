@@ -57,9 +57,10 @@ export function formWork(
     // The login and the handshakes overlap the first manager's check.
     await using own = installer === undefined ? new AuthorityInstaller(access, first) : undefined;
     swarm.connectAhead(managers.map(({ name }) => name));
-    const { already } = await initSwarm(access, first, report, { installer: installer ?? own });
+    const { already } = await foundSwarm(access, first, report, { installer: installer ?? own });
     isThere(already);
     swarm.connectAhead(managers.map(({ name }) => name));
+    await swarm.recordOwn();
   };
   const end = async (): Promise<Outcome<Joined>[]> => {
     swarm.renewSurvey();
@@ -89,7 +90,18 @@ export async function initSwarm(
   access: SwarmAccess,
   machine: Machine,
   report: Report,
-  { blocks: given, installer }: InitOptions = {},
+  options: InitOptions = {},
+): Promise<{ already: boolean }> {
+  const founded = await foundSwarm(access, machine, report, options);
+  await access.swarm.recordOwn();
+  return founded;
+}
+
+async function foundSwarm(
+  access: SwarmAccess,
+  machine: Machine,
+  report: Report,
+  { blocks: given, installer }: InitOptions,
 ): Promise<{ already: boolean }> {
   const { swarm } = access;
   report({ note: `initializing the swarm on ${machine.name}` });
@@ -106,6 +118,5 @@ export async function initSwarm(
   const manager = { name: machine.name, id: founded.id, address: agentAddress(machine) };
   swarm.cache.learnManagers([manager], machine.name, { mesh: blocks.mesh !== undefined });
   swarm.forgetSurvey();
-  await swarm.recordOwn();
   return { already: founded.already };
 }
