@@ -141,7 +141,7 @@ starts() (
 
 # decompress FILE: writes a .gz or .zst file, or the program in an npm package, to standard output.
 decompress() {
-  if [ "${1##*.}" = tgz ]; then tar -xzOf "$1" package/bin/node
+  if [ "${1##*.}" = tgz ]; then tar -xzOf "$1" --occurrence=1 package/bin/node
   elif [ "${1##*.}" = gz ]; then gunzip -c "$1"
   elif command -v zstd >/dev/null 2>&1; then zstd -dcq "$1"
   else /usr/lib/apt/apt-helper cat-file "$1"; fi
