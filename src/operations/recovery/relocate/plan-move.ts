@@ -1,4 +1,5 @@
 /** Reads what the relocation of a surviving swarm depends on. It works without quorum, and changes nothing. */
+import { within } from '../../../concurrency/clock.ts';
 import { pollUntil } from '../../../concurrency/poll.ts';
 import { failureIn, isBeltError } from '../../../errors.ts';
 import { hasUnrestoredData, lostMachines } from '../../../planning/machines/deferred.ts';
@@ -32,6 +33,9 @@ const NOTICE = { forMs: 30_000, everyMs: 2_000 } as const;
 
 /** How long a manager may take to try the machines, ms. */
 const REACH_MS = 20_000;
+
+/** How long the first plan waits for Docker, ms. A request to its lost leader hangs for 20 s, even after an election. */
+const DOCKER_MS = 3_000;
 
 export interface RelocatingRequest extends RebuildRequest {
   readonly relocate?: readonly string[] | undefined;
@@ -70,10 +74,19 @@ export interface SwarmMove {
  * agents. The plan under the lease follows the rebuild and declares machines lost, so it requires Docker's answer.
  */
 async function readSignsOfLife(ws: Workspace, swarm: Swarm): Promise<(NodeLiveness & { readonly name: string })[]> {
+  const isFinal = ws.choice.leased === true || ws.choice.dryRun === true;
+  const signal = isFinal ? ws.signal : within(DOCKER_MS, ws.signal);
+  const bounded: Parameters<typeof readFleet>[0] = {
+    cluster: (call, params) => swarm.cluster(call, params),
+    census: () => swarm.census(),
+    engine: (request) => swarm.engine(request, signal),
+  };
+
   try {
-    return livenessIn(await readFleet(swarm));
+    return livenessIn(await readFleet(bounded));
   } catch (error) {
-    const mayLackLeader = isBeltError(error, 'engine') || isBeltError(error, 'timeout');
+    ws.signal.throwIfAborted();
+    const mayLackLeader = signal.aborted || isBeltError(error, 'engine') || isBeltError(error, 'timeout');
     if (!mayLackLeader || ws.choice.leased === true) throw error;
     return (await swarm.cluster('cluster.nodes', {})).nodes.map(({ name, status }) => ({ name, status }));
   }
