@@ -162,12 +162,29 @@ function readHistory(endpoint: string): History {
   }
 }
 
+/**
+ * Forgets the connections to an earlier machine with this address, up to a Unix time in ms. Otherwise the refusals of a
+ * booting successor would look like a rate limit.
+ */
+export function forgetConnections(host: string, port: number, { until }: { readonly until: number }): void {
+  if (isUnlimited(host)) return;
+
+  const endpoint = joinHostPort(host, port);
+  const { attempts, accepted } = readHistory(endpoint);
+  const isLater = (at: number): boolean => at > until;
+  if (accepted.every(isLater)) return;
+  writeHistory(endpoint, { attempts: attempts.filter(isLater), accepted: accepted.filter(isLater) });
+}
+
 function record(endpoint: string, { attempts = [], accepted = [] }: Partial<History>): void {
   const known = readHistory(endpoint);
-  const lineOf = (times: number[]): string => times.sort((a, b) => a - b).join(' ');
+  writeHistory(endpoint, { attempts: [...known.attempts, ...attempts], accepted: [...known.accepted, ...accepted] });
+}
+
+function writeHistory(endpoint: string, { attempts, accepted }: History): void {
+  const lineOf = (times: readonly number[]): string => times.toSorted((a, b) => a - b).join(' ');
   try {
-    const lines = [lineOf([...known.attempts, ...attempts]), lineOf([...known.accepted, ...accepted])];
-    writeFileSync(historyFile(endpoint), lines.join('\n'));
+    writeFileSync(historyFile(endpoint), [lineOf(attempts), lineOf(accepted)].join('\n'));
   } catch {
     // A later refusal is then reported without a wait.
   }

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 
 import { Bastion, routeKey } from '../../src/ssh/bastion.ts';
 import { loadPrivateKey } from '../../src/ssh/client.ts';
-import { dialSsh, nextTurn } from '../../src/ssh/dial.ts';
+import { dialSsh, forgetConnections, nextTurn, probeSsh } from '../../src/ssh/dial.ts';
 import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 import { hasLogin, holdLogins } from '../../src/ssh/logins.ts';
 import { connectShared } from '../../src/ssh/shared-connection.ts';
@@ -212,4 +212,20 @@ test.each([
   ['that follows three waits', { attempts: REFUSED, accepted: FIVE }, 3, null],
 ])('the next turn after a refusal %s', (_title, history, waits, expected) => {
   expect(nextTurn(history, waits, 60_000)).toBe(expected);
+});
+
+test("a new machine's refusal is no rate limit, whatever its predecessor has accepted", async () => {
+  // Only the name makes belt keep a history for the loopback interface.
+  const host = 'localhost';
+  const server = createServer((socket) => socket.destroy()).listen(0, host);
+  await once(server, 'listening');
+  const { port } = server.address();
+  for (let count = 0; count < 3; count += 1) (await dialSsh(host, port)).destroy();
+  await once(server.close(), 'close');
+
+  forgetConnections(host, port, { until: Date.now() - 20_000 });
+  await expect(probeSsh(host, port, {})).rejects.toMatchObject({ code: 'ERATELIMIT' });
+
+  forgetConnections(host, port, { until: Date.now() });
+  await expect(probeSsh(host, port, {})).rejects.toMatchObject({ code: 'ECONNREFUSED' });
 });

@@ -11,6 +11,7 @@ import type { ClusterState, HostKeyRecord } from '../../state/state.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { startHint } from '../../machines/start-hint.ts';
 import type { SshConnection, SshConnectOptions, SshPrivateKey } from '../../ssh/client.ts';
+import { forgetConnections } from '../../ssh/dial.ts';
 import type { HostKey } from '../../ssh/host-key.ts';
 import { waitForSsh } from '../../ssh/wait.ts';
 import { isCreatedAfter, isSameMachine } from '../../machines/identity.ts';
@@ -102,6 +103,11 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
         hint: cmd`belt doctor`,
       },
     );
+
+  const isYoung = mayLackKey(machine, known, nowMs);
+  if (isYoung && machine.createdAt !== null)
+    forgetConnections(host, machine.sshPort, { until: Date.parse(machine.createdAt) });
+
   // A machine that was switched off is tried once, as another operator may have started it, and not waited for.
   const isOff = machine.status === 'off';
   try {
@@ -115,7 +121,7 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
       machine: name,
       signal,
       budgetMs: isOff ? 0 : budgetMs,
-      mayLackKey: mayLackKey(machine, known, nowMs),
+      mayLackKey: isYoung,
       hostKey: known === null ? 'first-sight' : { pinned: known.keys },
       onRetry,
     });
