@@ -21,11 +21,3 @@ take {{length}} /etc/systemd/system/docker.service.d/belt-proxy.conf 0644
 [ -f /etc/environment ] || (umask 022 && : >>/etc/environment)
 sed -i '/^# belt: machine_proxy$/,+3d' /etc/environment
 append /etc/environment '# belt: machine_proxy\nhttp_proxy=%s\nhttps_proxy=%s\nno_proxy=%s\n' "$proxy" "$proxy" {{direct}}
-systemctl daemon-reload
-if systemctl -q is-active docker.service; then
-  if [ -z "$(docker ps -q 2>/dev/null)" ]; then
-    systemctl reset-failed docker.service docker.socket 2>/dev/null || :
-    systemctl restart docker.service
-  else say note "Docker was not restarted because containers are running; restart docker.service to pull images through the proxy"; fi
-fi
-finish

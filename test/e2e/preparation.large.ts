@@ -53,6 +53,18 @@ describe.skipIf(skipReason !== null)('the preparation at boot', () => {
     expect(log.stdout.match(/Accepted publickey/g)).toHaveLength(1);
   });
 
+  test('a bootstrap removes a machine_proxy that is no longer set', async () => {
+    const traces = 'docker info | grep -i proxy; grep -rl 127.0.0.1:22 /etc/environment /etc/systemd; true';
+    // belt only requires that the proxy accepts a connection.
+    await user.belt('cluster update machine_proxy=http://127.0.0.1:22');
+    await user.belt('bootstrap sound');
+    expect(await user.on('sound', traces)).toMatch(/HTTP Proxy.*environment.*belt-proxy.conf/s);
+
+    await user.belt('cluster update machine_proxy=');
+    expect(await stepsOf('sound')).toContain('proxy');
+    expect(await user.on('sound', traces)).toBe('');
+  });
+
   test('does not run again at the next boot', async () => {
     await user.belt('restart sound --yes');
 

@@ -1,6 +1,5 @@
 import { hash } from 'node:crypto';
 
-import { assert } from '../../errors.ts';
 import { renderFile, renderShell } from '../../files/template.ts';
 import { DIRECT } from '../desired-state.ts';
 import type { BootstrapStep, Deed } from '../step.ts';
@@ -11,13 +10,15 @@ const PATH = '/etc/systemd/system/docker.service.d/belt-proxy.conf';
 export const proxy: BootstrapStep = {
   id: 'proxy',
   check: ({ host, service, files }, { engine }) => {
-    if (host === null || service !== 'systemd' || engine.kind === 'none' || engine.proxy === undefined) return null;
+    if (host === null || service !== 'systemd' || engine.kind === 'none') return null;
+    if (engine.proxy === undefined) return files.has(PATH) ? 'stop using the proxy for packages and images' : null;
+
     const sha256 = hash('sha256', unitOf(engine.proxy));
     return files.get(PATH) === sha256 ? null : `use the proxy ${engine.proxy} for packages and images`;
   },
   act: (_facts, { engine }) => {
-    assert(engine.proxy !== undefined, 'the step runs only if a proxy is set');
-    return proxyDeed(engine.proxy);
+    if (engine.proxy !== undefined) return proxyDeed(engine.proxy);
+    return { script: renderShell('bootstrap/proxy-remove.sh') + renderShell('bootstrap/proxy-apply.sh'), payload: [] };
   },
 };
 
@@ -25,7 +26,8 @@ export function proxyDeed(url: string): Deed {
   const { hostname, port } = new URL(url);
   const unit = unitOf(url);
   const variables = { proxy: url, host: hostname, port: port || '80', direct: DIRECT, length: unit.length };
-  return { script: renderShell('bootstrap/proxy.sh', variables), payload: [unit] };
+  const script = renderShell('bootstrap/proxy.sh', variables) + renderShell('bootstrap/proxy-apply.sh');
+  return { script, payload: [unit] };
 }
 
 const unitOf = (url: string): Buffer => Buffer.from(renderFile('engine-proxy.conf', { proxy: url, direct: DIRECT }));

@@ -40,6 +40,12 @@ describe('steps', () => {
     ['engine: none', { host: bare.host }, { engine: { kind: 'none', version: '', installUrl: '' } }, ''],
     ['an outbound proxy', {}, { engine: { ...wanted.engine, proxy: 'http://10.0.0.2:3128' } }, 'proxy'],
     [
+      'a proxy that is no longer set',
+      { files: new Map([...ready.files, ['/etc/systemd/system/docker.service.d/belt-proxy.conf', '0'.repeat(64)]]) },
+      {},
+      'proxy',
+    ],
+    [
       'a proxy, and engine: none',
       {},
       { engine: { kind: 'none', version: '', installUrl: '', proxy: 'http://10.0.0.2:3128' } },
