@@ -5,7 +5,7 @@ import type { Workspace } from '../../../workspace/workspace.ts';
 import { withScratchFolder } from '../restore/cluster-from-backup.ts';
 import { restoreFolderFromBackup } from '../restore/restore-cluster.ts';
 import type { RecoverRequest } from './request.ts';
-import { CLUSTER_FILE } from '../../../state/find-home.ts';
+import { CLUSTER_FILE, DEFAULT_CLUSTER } from '../../../state/find-home.ts';
 import { readFactsCache } from '../../../workspace/facts/cache.ts';
 import { writeLostFile } from '../../cluster-file/write-lost-file.ts';
 
@@ -17,8 +17,11 @@ export async function requireFolder(ws: Workspace, { backups }: RecoverRequest):
   // The CLI explains this error to the holder of a deploy token.
   if (hasNoBackup && ws.ports.env['BELT_TOKEN'])
     throw new BeltError('unknown_cluster', `Cluster ${ws.clusterName} not found`);
+
+  // Without a folder, the default name may differ from the one in the cluster file.
+  const folder = ws.clusterName === DEFAULT_CLUSTER ? 'cluster folder' : `folder of cluster ${ws.clusterName}`;
   if (hasNoBackup)
-    throw new BeltError('usage', `This directory has no folder of cluster ${ws.clusterName}`, {
+    throw new BeltError('usage', `This directory has no ${folder}`, {
       hint: {
         commands: [cmd`belt recover --help`],
         text: 'Pass --from and --identity to recreate it from a backup. If a manager still runs, belt swarm adopt USER@MANAGER requires no backup.',
