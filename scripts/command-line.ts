@@ -57,17 +57,22 @@ const HELPER =
   /^var __(?:create|defProp|getOwn\w+|getProtoOf|hasOwnProp|export|copyProps|toESM|toCommonJS) = (?:.*;|[\s\S]*?\n(?:\};|\)\);))$/gm;
 
 /**
- * The chunk loader. It evaluates each chunk on first use. The second file is read whole, so that an upgrade cannot
- * change it under a running command. Source maps only apply to a file that Node.js has loaded itself.
+ * The chunk loader. It reads and evaluates each chunk on first use. The second file stays open, so a running command
+ * keeps its own release when an upgrade replaces that file. Source maps only apply to a file that Node.js has loaded
+ * itself.
  */
-const loaderFor = (rest: string): string => `const made={};let parts,rest;
+const loaderFor = (rest: string, indexBytes: number): string => `const made={};let parts,rest;
 const openRest=()=>{if(process.sourceMapsEnabled){
 const all=require('./${rest}')(__export,__toESM,__toCommonJS);return(id)=>all[id]}
-const filename=__dirname+'/${rest}',bytes=require('node:fs').readFileSync(filename),start=bytes.indexOf(10)+1;
-const index=JSON.parse(bytes.toString('utf8',2,start)),{compileFunction}=require('node:vm');
+const filename=__dirname+'/${rest}',fs=require('node:fs'),file=fs.openSync(filename,'r'),opened=fs.fstatSync(file);
+const read=(at,length)=>{const bytes=Buffer.allocUnsafe(length),count=fs.readSync(file,bytes,0,length,at);
+if(count!==length||fs.fstatSync(file).mtimeMs!==opened.mtimeMs)
+throw new Error(filename+' was overwritten while belt was running. Rerun the command.');
+return bytes.toString()};
+const start=${indexBytes},index=JSON.parse(read(2,start-2)),{compileFunction}=require('node:vm');
 const names=['module','exports','require','__beltUrl','__export','__toESM','__toCommonJS','__filename','__dirname'];
 return(id)=>{if(!index[id])return;const[at,length,lineOffset]=index[id];
-const code="'use strict';"+bytes.toString('utf8',start+at,start+at+length);
+const code="'use strict';"+read(start+at,length);
 const run=compileFunction(code,names,{filename,lineOffset,columnOffset:-13});
 return(...args)=>run(...args,__export,__toESM,__toCommonJS,filename,__dirname)}};
 const load=(id)=>{if(made[id])return made[id].exports;
@@ -129,7 +134,8 @@ export async function buildProgram(
       return { name, code: `${code}${end}`, map: JSON.parse(map) as object };
     }),
   );
-  const write = async (name: string, isEager: boolean, before: string, after: string): Promise<void> => {
+  /** Resolves with the size of the file's index. */
+  const write = async (name: string, isEager: boolean, before: string, after: string): Promise<number> => {
     const sections: object[] = [];
     const index: Record<string, [offset: number, bytes: number, line: number]> = {};
     // The index takes the first line of the second file.
@@ -153,15 +159,19 @@ export async function buildProgram(
     const head = isEager ? '' : `//${JSON.stringify(index)}\n`;
     await writeFile(path.join(folder, name), `${head}${text}${after}\n//# sourceMappingURL=${name}.map\n`);
     await writeFile(path.join(folder, `${name}.map`), JSON.stringify({ version: 3, sources: [], sections }));
+    return Buffer.byteLength(head);
   };
+
+  // The outer function needs parentheses too. Otherwise every run compiles all chunks again, despite the cache.
+  const wrapper = "'use strict';module.exports=(function(__export,__toESM,__toCommonJS){return{";
+  const indexBytes = await write(rest, false, wrapper, '}});');
+
   const url = `const __beltUrl=require('node:url').pathToFileURL(__filename).href;`;
   await write(
     first,
     true,
-    `'use strict';${url}${HELPERS}${loaderFor(rest)}parts={`,
+    `'use strict';${url}${HELPERS}${loaderFor(rest, indexBytes)}parts={`,
     "};module.exports=load('./main.js');",
   );
-  // The outer function needs parentheses too. Otherwise every run compiles all chunks again, despite the cache.
-  await write(rest, false, "'use strict';module.exports=(function(__export,__toESM,__toCommonJS){return{", '}});');
   return { metafile };
 }
