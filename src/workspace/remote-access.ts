@@ -37,7 +37,7 @@ export class RemoteAccess {
   #connections: Promise<MachineConnections> | undefined;
   #refreshed: Promise<void> | undefined;
 
-  /** With `forceLogin`, each connection proves that the machine accepts the key now. */
+  /** With `forceLogin`, each connection tests whether the machine accepts the key now. A rejection is final. */
   constructor(ctx: Workspace, { files, state }: ClusterView, { forceLogin = false } = {}) {
     this.#ctx = ctx;
     this.#state = state;
@@ -100,6 +100,7 @@ export class RemoteAccess {
       onFirstSight: ({ name }, key) => this.#met.set(name, key),
       pin: () => Promise.resolve(),
       keepsInjectedKey: true,
+      isRejectionFinal: this.#forceLogin,
     });
   }
 

@@ -34,6 +34,8 @@ export interface ConnectionsOptions {
   readonly now: () => number;
   /** Leaves a temporary host key in place, for a caller that may be unable to store its successor. */
   readonly keepsInjectedKey?: boolean;
+  /** Fails at the first rejection of the key, even on a new machine that could still be waiting for its keys. */
+  readonly isRejectionFinal?: boolean;
   /** Called where a key is believed because it is the first. */
   readonly onFirstSight?: ((machine: Machine, key: HostKey) => void) | undefined;
   /** Called each time a machine is waited for, with the longest time that takes, milliseconds. */
@@ -74,6 +76,7 @@ export interface MachineLogin {
   readonly signal: AbortSignal;
   /** How long a machine may take to let us in, ms; one that is off is tried once. */
   readonly budgetMs: number;
+  readonly isRejectionFinal: boolean;
   /** Unix time, ms. */
   readonly nowMs: number;
   readonly onRetry: (error: BeltError) => void;
@@ -121,7 +124,7 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
       machine: name,
       signal,
       budgetMs: isOff ? 0 : budgetMs,
-      mayLackKey: isYoung,
+      mayLackKey: isYoung && !login.isRejectionFinal,
       hostKey: known === null ? 'first-sight' : { pinned: known.keys },
       onRetry,
     });
@@ -206,6 +209,7 @@ export class MachineConnections {
       newerAt: this.#newerAt,
       signal,
       budgetMs,
+      isRejectionFinal: this.#options.isRejectionFinal === true,
       nowMs: now(),
       onRetry: (error) => onRetry?.(error, budgetMs),
     };
