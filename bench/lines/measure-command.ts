@@ -17,16 +17,33 @@ export interface Cost {
   readonly stdout: string;
 }
 
+export interface RunOptions {
+  readonly cwd: string;
+  readonly env: Readonly<Record<string, string>>;
+  /** Terminates the program after this time, in ms. */
+  readonly timeout?: number;
+  /** Interrupts a server once it has printed its address. */
+  readonly serves?: boolean;
+}
+
 /** Runs a program and measures it, including the children that it waits for. Rejects if the program fails. */
-export async function measureCommand(
+export async function measureCommand(argv: readonly string[], options: RunOptions): Promise<Cost> {
+  const { exit, stderr, ...cost } = await measureAttempt(argv, options);
+  if (exit !== 0) throw new Error(`${argv.join(' ').slice(0, 300)}: exit ${exit}: ${stderr.slice(-2000)}`);
+  return cost;
+}
+
+/** Like {@link measureCommand}, but also resolves if the program fails. */
+export async function measureAttempt(
   [command = '', ...args]: readonly string[],
-  options: { readonly cwd: string; readonly env: Readonly<Record<string, string>> },
-): Promise<Cost> {
+  { serves = false, ...options }: RunOptions,
+): Promise<Cost & { readonly exit: number | null; readonly stderr: string }> {
   const startedAt = performance.now();
   const child = spawn(command, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
   let [stdout, stderr, cpuMs, peakMb] = ['', '', 0, 0];
   child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text));
   child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
+  if (serves) child.stdout.once('data', () => child.kill('SIGINT'));
   const sample = (): void => {
     try {
       const stat = readFileSync(`/proc/${child.pid}/stat`, 'utf8')
@@ -44,8 +61,7 @@ export async function measureCommand(
   const exit = await new Promise<number | null>((resolve, reject) =>
     child.once('error', reject).once('close', resolve),
   ).finally(() => clearInterval(timer));
-  if (exit !== 0) throw new Error(`${command} ${args.join(' ').slice(0, 200)}: exit ${exit}: ${stderr.slice(-2000)}`);
-  return { wallMs: performance.now() - startedAt, cpuMs, peakMb, stdout };
+  return { wallMs: performance.now() - startedAt, cpuMs, peakMb, stdout, stderr, exit };
 }
 
 export const belt = (...args: readonly string[]): string[] => beltAt(PROGRAM, ...args);
