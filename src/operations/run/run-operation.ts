@@ -112,6 +112,11 @@ async function withAgentCheck<T>(ws: Workspace, act: (ws: Workspace) => Promise<
   return oldAgents === 'upgrade' ? upgradeOldAgents(ws, act) : refuseOldAgents(ws, act);
 }
 
+async function explainNoSwarm(ws: Workspace, error: BeltError): Promise<unknown> {
+  const { explainFolderFromBackup } = await import('./folder-from-backup.ts');
+  return (await explainFolderFromBackup(ws)) ?? (await noticeSwarm()).pointToAdoption(ws, error);
+}
+
 async function runOnCluster<T>(origin: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
   const journal = new CommandJournal(origin);
   const ws = origin.with({ journal });
@@ -134,7 +139,7 @@ async function runOnCluster<T>(origin: Workspace, act: (ws: Workspace) => Promis
       throw new BeltError(error.code, `${error.message}. ${restore.message}`, {
         hint: { commands: restore.commands, verbatim: true },
       });
-    if (hasNoSwarm) throw await (await noticeSwarm()).pointToAdoption(ws, error);
+    if (hasNoSwarm) throw await explainNoSwarm(ws, error);
     // Lost machines must also be stopped while another node or region is down.
     const hasRun = catchesUp === 'patient' ? !isBeltError(error, 'usage') : isFailure(error);
     if (hasRun && !ws.signal.aborted) await catchUp(ws);

@@ -238,6 +238,15 @@ export const RESTORE_STORIES = {
     ok('backup restore --abandon'),
     HEALTHY,
   ],
+  'a folder from a backup never advises to form a swarm': [
+    start('db'),
+    setUp(CREATE),
+    lose(),
+    setUp(`${RESTORE} --folder-only`),
+    run('swarm status', 1, 'No manager answers', 'next: belt recover', '!swarm form'),
+    setUp(`${RESTORE} --create`),
+    HEALTHY,
+  ],
   'a service that fails after the restore is reported': [
     start('db'),
     setUp(edit('web', { crashes: true }), run(`${DEPLOY} --no-rollback --timeout 30s`, 1), CREATE),
