@@ -56,6 +56,11 @@ export const RECOVER_STORIES = {
     destroy('node2'),
     refused('recover --relocate aa=b', 2, 'matches no machine'),
   ],
+  'recover explains why it starts a machine that --relocate covers': [
+    BACKED_UP,
+    setUp(wait(15), { do: 'power-off', node: 'mg0' }, wait(30)),
+    ok(RELOCATE, 'belt starts mg0 instead of relocating'),
+  ],
   'a rebuild that cannot recreate its managers fails': [
     BACKED_UP,
     loseRegions('b', 'c'),

@@ -9,6 +9,7 @@ import {
 } from '../../../planning/recovery/recover/describe.ts';
 import { type AffectedCopy, nodesIn, type RecoveryFacts } from '../../../planning/recovery/recover/facts.ts';
 import { placesIn, type Stage, type StageOf } from '../../../planning/recovery/recover/plan.ts';
+import { parseRelocations, ruleFor } from '../../../planning/recovery/relocate-regions.ts';
 import type { Step } from '../../../planning/steps/step.ts';
 import { spanOf } from '../../../range/counted.ts';
 import { completeListener, type WorkspaceEvent } from '../../../workspace/listener.ts';
@@ -131,6 +132,15 @@ function describeErasure(stages: readonly Stage[], facts: RecoveryFacts): string
   return existing.length === 0 || isSurvivor ? [] : [`The Swarm state on ${rangeOf(existing)} may be replaced.`];
 }
 
+/** `--relocate` does not give up a machine that its cloud can start. */
+function describeUnmoved(stages: readonly Stage[], { request }: StageContext): string[] {
+  const rules = parseRelocations(request.relocate ?? []);
+  const started = stages.flatMap((stage) => (stage.kind === 'start' ? stage.nodes : []));
+  const unmoved = started.filter(({ datacenter }) => ruleFor(rules, datacenter) !== undefined);
+  if (unmoved.length === 0) return [];
+  return [`belt starts ${rangeOf(unmoved)} instead of relocating, because the cloud answers and no data is lost then.`];
+}
+
 const HAS_PREVIEW: readonly Stage['kind'][] = ['rebuild', 'relocate', 'restore'];
 
 /** Whether no earlier stage can change what `stage` does. Starting workers changes nothing about a rebuild. */
@@ -174,7 +184,11 @@ export async function presentPlan(
   return {
     summary,
     steps: details.flatMap(({ steps }) => steps),
-    notes: [...new Set(details.flatMap(({ notes }) => notes)), ...describeErasure(stages, context.facts)],
+    notes: [
+      ...new Set(details.flatMap(({ notes }) => notes)),
+      ...describeErasure(stages, context.facts),
+      ...describeUnmoved(stages, context),
+    ],
     warnings: [...new Set(details.flatMap(({ warnings }) => warnings))],
     firstSteps: details[0]?.steps ?? [],
     backups,
