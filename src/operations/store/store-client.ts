@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 
 import { untilAborted, within } from '../../concurrency/clock.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError } from '../../errors.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
 import { allKeys, type Members } from '../../planning/members/members.ts';
 import { recipientsOf } from '../../swarm/recovery/backup-keys.ts';
@@ -77,7 +77,7 @@ export async function withStore<T>(
   // An unmounted disk would look like an empty store.
   if (!isStoreUrl(to) && !existsSync(to))
     throw new BeltError('failed', `The store's directory ${to} does not exist`, {
-      hint: { commands: [cmd`mkdir -p ${to}`], text: 'Check that its disk is mounted. Only a new store is created.' },
+      hint: 'Check that its disk is mounted. Create the directory only if the cluster has no store yet.',
     });
 
   const signal = within(waitMs, ws.signal);
