@@ -192,12 +192,15 @@ export async function servers(site: Site): Promise<void> {
 
     await site.call('previewAdoption', { manager });
     await site.belt(`swarm adopt ${manager}`);
-    await site.call('previewAddServers', { hosts });
-    await site.belt(`swarm add ${hosts}`);
-    await site.belt('network secure');
     await site.belt('cluster detach');
     await site.call('adoptSwarm', { manager });
     await site.call('detachCluster');
+
+    // This comes last, because it moves the swarm to the mesh, and a swarm on the mesh cannot be detached.
+    await site.prepare(`swarm adopt ${manager}`);
+    await site.call('previewAddServers', { hosts });
+    await site.belt(`swarm add ${hosts}`);
+    await site.belt('network secure');
   } finally {
     await site.prepare(`cluster rm ${cluster} --force`, provider);
   }
