@@ -1,4 +1,5 @@
 /** Maps the fake EC2 account's state to lab networks and machines. Follows EC2's documentation, not belt's plans. */
+import { UBUNTU_IMAGE } from '../fakes/ec2/images.ts';
 import { startEc2, type Ec2Fake } from '../fakes/ec2/service.ts';
 import type { Instance, Region, Rule } from '../fakes/ec2/state.ts';
 import type { Cloud, Host } from './lab.ts';
@@ -109,11 +110,11 @@ export function entriesOf({ protocol, from, to, source }: Rule, members: readonl
   return sources.map((one) => ({ verdict: 'accept', protocol: known, ports, from: one }));
 }
 
-function firstBoot(region: Region, { key, userData }: Instance): FirstBoot {
+function firstBoot(region: Region, { key, image, userData }: Instance): FirstBoot {
   const text = Buffer.from(userData ?? '', 'base64').toString('utf8');
   const own = key === undefined ? [] : [region.keys.get(key)?.text ?? ''];
   return {
-    user: 'admin',
+    user: image === UBUNTU_IMAGE ? 'ubuntu' : 'admin',
     authorizedKeys: [...own, ...authorizedKeysOf(text)].map((line) => line.trim()),
     hostKey: hostKeyOf(text),
     userData: text,
