@@ -198,8 +198,6 @@ function withPreparationError(error: unknown, reported: string | undefined): unk
     return error;
 
   const { code, message, machine, hint } = error;
-  if (message.includes(reported.replace(/ ?\(exit \d+\)$/, ''))) return error;
-
   const earlier = `The preparation at boot had failed too: ${quotation(reported)}`;
   return new BeltError(code, `${message}\n${earlier}`, { machine, hint, cause: error });
 }

@@ -540,7 +540,6 @@ const READS_WORDS: readonly RegExp[] = [
   /^src\/config\/(config-problem|cluster-file)\.ts$/,
   /^src\/(cli\/args\/parse|workspace\/hints\/resolve-error)\.ts$/,
   /^src\/(cli\/output\/error-text|machines\/outcome-error)\.ts$/,
-  /^src\/bootstrap\/bootstrap-machine\.ts$/,
 ];
 
 /** What is done about an error is decided by its code or reason: a text may change with any release. */
