@@ -107,7 +107,7 @@ test('lost quorum stops the heartbeat, and an earlier problem is still notified 
     .poll(() => json('notify ls'), WAIT)
     .toContainEqual(expect.objectContaining({ id: 'node/node1', status: 'notified' }));
   const { controller, problems } = await json('swarm status');
-  expect(problems).toContainEqual(expect.objectContaining({ id: 'node/node1', commands: ['belt doctor'] }));
+  expect(problems).toContainEqual(expect.objectContaining({ id: 'node/node1', commands: ['belt recover'] }));
   expect((await reader.quick('metrics')).stdout).toContain('belt_problem{id="node/node1",severity="warning"} 1');
 
   const { active, standby } = controller;
