@@ -6,6 +6,7 @@ import { forget } from '../state/machine-records.ts';
 import type { Driver } from './driver.ts';
 import type { Machine } from '../machines/machine.ts';
 import { DRIVERS_AT_ONCE } from './fleet.ts';
+import { forgetConnectionsTo } from './forget-connections.ts';
 import { runAll } from '../concurrency/run-all.ts';
 
 /** A workspace, as far as its machines are concerned. */
@@ -49,6 +50,8 @@ export async function onMachines(
     },
     { limit: DRIVERS_AT_ONCE, signal: never, nameOf: ([driverName]) => driverName },
   );
+  forgetConnectionsTo(machines);
+
   const silent = (name: string): Outcome => ({
     name,
     ok: false,

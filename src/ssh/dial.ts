@@ -163,8 +163,8 @@ function readHistory(endpoint: string): History {
 }
 
 /**
- * Forgets the connections to an earlier machine with this address, up to a Unix time in ms. Otherwise the refusals of a
- * booting successor would look like a rate limit.
+ * Forgets the connections to this address up to a Unix time in ms, at which its machine was created or restarted.
+ * Otherwise the refusals during its boot would look like a rate limit.
  */
 export function forgetConnections(host: string, port: number, { until }: { readonly until: number }): void {
   if (isUnlimited(host)) return;

@@ -68,7 +68,9 @@ describe.skipIf(skipReason !== null)('the preparation at boot', () => {
   test('does not run again at the next boot', async () => {
     await user.belt('restart sound --yes');
 
-    expect(await stepsOf('sound')).not.toContain('runtime');
+    const { stdout, stderr } = await user.tried('bootstrap sound --json');
+    expect(JSON.parse(stdout)).toMatchObject([{ ok: true, steps: [] }]);
+    expect(stderr).not.toContain('ufw limit');
     await user.on('sound', 'test ! -e /run/belt-preparation');
   });
 });

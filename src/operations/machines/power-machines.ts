@@ -4,6 +4,7 @@ import { BeltError, type Outcome, cmd, failureIn, type HintInput } from '../../e
 import type { Machine } from '../../machines/machine.ts';
 import { onMachines } from '../../provision/bulk.ts';
 import type { PowerAction } from '../../provision/driver.ts';
+import { forgetConnectionsTo } from '../../provision/forget-connections.ts';
 import { resolveResize } from '../../provision/sizes.ts';
 import { REBOOT } from '../../swarm/client/machine-script.ts';
 import { nonDestroyingDrivers, requireMachines } from '../../workspace/machines.ts';
@@ -139,6 +140,8 @@ async function restartHosts(ws: Workspace, machines: readonly Machine[]): Promis
     concurrency: REBOOT_CONCURRENCY,
     onOutput: null,
   });
+  forgetConnectionsTo(machines.filter(({ name }) => names.includes(name)));
+
   return results.map((outcome): Outcome => {
     if (!outcome.ok || outcome.value.status.code === 0) return outcome.ok ? { ...outcome, value: undefined } : outcome;
     const reason = outcome.value.stderr.trim().split('\n').at(-1) || 'no reason given';

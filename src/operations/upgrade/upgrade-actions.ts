@@ -12,6 +12,7 @@ import { awaitHealthy } from '../../swarm/nodes/health.ts';
 import { type FailingBefore, failingBefore, unverifiedNodes } from '../../swarm/nodes/health-baseline.ts';
 import { RESPONSE_TIMEOUT_MS } from '../../swarm/nodes/read-fleet.ts';
 import { leftDrained, ownAvailability } from '../../swarm/records/pending-reverts.ts';
+import { forgetConnectionsTo } from '../../provision/forget-connections.ts';
 import { REBOOT, runScript } from '../../swarm/client/machine-script.ts';
 import { bootstrapAll } from '../../swarm/client/operations.ts';
 import { systemState } from '../../swarm/upgrade/system-packages.ts';
@@ -165,13 +166,16 @@ async function restart({ ws, changeContext }: UpgradeContext, machines: readonly
   const { access } = changeContext;
   const before = await agentStartTimes(access, machines);
   const hostDrivers = await nonDestroyingDrivers(ws, machines);
-  for (const host of machines.filter(({ driver }) => hostDrivers.has(driver)))
+  const hosts = machines.filter(({ driver }) => hostDrivers.has(driver));
+  for (const host of hosts)
     await runScript(access, host, {
       script: REBOOT,
       ms: REBOOT_MS,
       action: 'reboot',
       hint: cmd`${rootCommand(host)} reboot`,
     });
+  forgetConnectionsTo(hosts);
+
   const cloudMachines = machines.filter(({ driver }) => !hostDrivers.has(driver));
   throwFailure(await onMachines(cloudMachines, ws, (driver, ids) => driver.power(ids, 'reboot', access.signal)));
   await untilRestarted(changeContext, before);
