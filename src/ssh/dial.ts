@@ -70,7 +70,12 @@ export async function probeSsh(host: string, port: number, options: DialOptions)
 
   record(endpoint, { attempts: [Date.now()] });
   return await attempt(host, port, options).catch((error: NodeJS.ErrnoException) => {
-    throw error.code === 'ECONNREFUSED' && nextTurn(readHistory(endpoint), 0, Date.now()) !== null ? limited() : error;
+    const turn = error.code === 'ECONNREFUSED' ? nextTurn(readHistory(endpoint), 0, Date.now()) : null;
+    if (turn === null) throw error;
+
+    // Further probes would keep the limit engaged, until no accepted connection is recent enough to explain it.
+    record(endpoint, { attempts: [turn] });
+    throw limited();
   });
 }
 

@@ -214,7 +214,8 @@ test.each([
   expect(nextTurn(history, waits, 60_000)).toBe(expected);
 });
 
-test("a new machine's refusal is no rate limit, whatever its predecessor has accepted", async () => {
+/** A port that has accepted three connections, and refuses the next ones. */
+async function refusingPort() {
   // Only the name makes belt keep a history for the loopback interface.
   const host = 'localhost';
   const server = createServer((socket) => socket.destroy()).listen(0, host);
@@ -223,9 +224,28 @@ test("a new machine's refusal is no rate limit, whatever its predecessor has acc
   for (let count = 0; count < 3; count += 1) (await dialSsh(host, port)).destroy();
   await once(server.close(), 'close');
 
-  forgetConnections(host, port, { until: Date.now() - 20_000 });
-  await expect(probeSsh(host, port, {})).rejects.toMatchObject({ code: 'ERATELIMIT' });
+  // A later test may get the same port.
+  onTestFinished(() => forgetConnections(host, port, { until: Number.POSITIVE_INFINITY }));
+  return { host, port, server };
+}
+
+test("a new machine's refusal is no rate limit, whatever its predecessor has accepted", async () => {
+  const { host, port } = await refusingPort();
 
   forgetConnections(host, port, { until: Date.now() });
   await expect(probeSsh(host, port, {})).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+});
+
+test('nothing connects to a server until the rate limit that a probe has met is over', async () => {
+  const { host, port, server } = await refusingPort();
+  forgetConnections(host, port, { until: Date.now() - 20_000 });
+  await expect(probeSsh(host, port, {})).rejects.toMatchObject({ code: 'ERATELIMIT' });
+
+  await once(server.listen(port, host), 'listening');
+  onTestFinished(() => void server.close());
+  await expect(probeSsh(host, port, {})).rejects.toMatchObject({ code: 'ERATELIMIT' });
+
+  const waiting = new AbortController();
+  const dialed = dialSsh(host, port, { signal: waiting.signal, onWait: () => waiting.abort() });
+  await expect(dialed).rejects.toMatchObject({ name: 'AbortError' });
 });
