@@ -115,9 +115,21 @@ restart_agent() {
   else
     stop_agent
     folder "$R/var/log"
+    gone "$R/var/lib/belt/agent.pid"
     setsid "$R/etc/belt/start" </dev/null >>"$R/var/log/belt-agent.log" 2>&1 3>&- &
+    record_agent "$!"
   fi
 }
+# record_agent PID: the agent does this only once it has loaded. Until then, a retry would start a second agent.
+record_agent() (
+  line=
+  { read -r line <"/proc/$1/stat"; } 2>/dev/null || :
+  # shellcheck disable=SC2086
+  set -- "$1" ${line##*) }
+  # The agent's own record is never replaced.
+  set -C
+  { echo "$1 ${21-0}" >"$R/var/lib/belt/agent.pid"; } 2>/dev/null || :
+)
 reload_agent() {
   if systemd; then systemctl reload belt-agent
   else alive && kill -HUP "$pid"; fi

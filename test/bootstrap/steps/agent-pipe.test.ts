@@ -17,3 +17,19 @@ test("the reader of an interrupted bootstrap does not take the agent's line", ()
     relay 60`;
   expect(spawnSync('sh', ['-c', script], { encoding: 'utf8' }).stdout).toBe('old reader: nothing\nsaid ready\n');
 });
+
+test('a retry stops an agent that has not recorded its own process ID yet', () => {
+  const root = mkdtempSync(`${tmpdir()}/belt-pipe-`);
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const script = `BELT_ROOT=${root}; await_preparation() { :; }
+    { ${renderShell('bootstrap/probe.sh')} } >/dev/null
+    ${renderShell('bootstrap/act.sh')}
+    mkdir -p "$R/var/lib/belt"
+    put "$R/etc/belt/start" '#!/bin/sh\nexec sleep 20' 0700
+    restart_agent; first=$!
+    restart_agent; second=$!
+    wait "$first" || echo "first: $?"
+    stop_agent
+    wait "$second" || echo "second: $?"`;
+  expect(spawnSync('sh', ['-c', script], { encoding: 'utf8' }).stdout).toBe('first: 143\nsecond: 143\n');
+});
