@@ -40,6 +40,9 @@ import { isControllerLost } from './lost-controller.ts';
 /** How long the controller may take to become active and report a check, beyond its interval, ms. */
 const CONTROLLER_MS = 60_000;
 
+/** Workers find a new leader within this time. */
+const RECONNECT = { forMs: 15_000, everyMs: 1_000 } as const;
+
 const OF_SCHEDULE = ['backup/failing', 'backup/overdue', 'backup/partial'];
 /** The problems with which a cluster is not protected. */
 const UNPROTECTED = [
@@ -69,10 +72,12 @@ async function findResumable(
   );
   if (names.length === 0 || !isHealthy) return names;
 
-  const rows = await listGroups(ws).catch(failureIn);
-  return isBeltError(rows)
-    ? []
-    : rows.flatMap((row) => (names.includes(row.group) && changesNothing(row) ? row.group : []));
+  const read = async (): Promise<GroupRow[]> => (await listGroups(ws)).filter(({ group }) => names.includes(group));
+  // Every node was ready a moment ago. After an election, the new leader lists them as unknown until they reconnect.
+  const isSettled = (rows: readonly GroupRow[]): boolean =>
+    rows.every((row) => row.role === 'none' || row.ready === row.names.length);
+  const rows = await pollUntil(read, isSettled, RECONNECT, ws.signal).catch(failureIn);
+  return isBeltError(rows) ? [] : rows.filter(changesNothing).map(({ group }) => group);
 }
 
 function scheduleFault(state: BackupState, now: number): Protection['backupFault'] {
