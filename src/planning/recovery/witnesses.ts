@@ -5,8 +5,8 @@
  * machine, or takes a disk or a DNS name, must require a verdict that is verified or overridden.
  *
  * A session outlives a dead leader, so belt polls the nodes that report one until their sessions would have expired.
- * This works with agents of every release. The check is repeated after a long prompt, and after a restore has created
- * machines.
+ * This works with agents of every release. The check is repeated after a long prompt, after a rebuild's fence, and
+ * after a restore has created machines.
  *
  * Workers also protect themselves. Before a worker turns to managers that it does not know, or leaves for a restore or
  * `--reset`, it calls its leader, and refuses if the leader answers.

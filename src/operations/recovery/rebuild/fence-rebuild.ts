@@ -5,13 +5,16 @@ import type { FenceLists } from '../../../planning/lifecycle/fence.ts';
 import type { Succession } from '../../../planning/lifecycle/succession.ts';
 import type { RebuildPlan } from '../../../planning/recovery/rebuild-plan.ts';
 import { relocateFlags } from '../../../planning/recovery/relocate-regions.ts';
+import type { RecoveryScope } from '../../../planning/recovery/witnesses.ts';
 import type { Actions } from '../../../planning/steps/step.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
+import { ANSWER_MS } from '../../../workspace/silence-watch.ts';
 import type { Workspace, WorkspaceView } from '../../../workspace/workspace.ts';
 import { fenceMachines } from '../../lifecycle/fence.ts';
 import { finishMarks, startGeneration } from '../../lifecycle/start-generation.ts';
 import { planSuccession } from '../../lifecycle/succession.ts';
+import { askWitnesses } from '../ask-witnesses.ts';
 import { breakLostLease } from '../lost-lease.ts';
 import type { DecidedRebuild, RebuildChoice } from './decide-rebuild.ts';
 
@@ -61,6 +64,21 @@ interface Fencing {
   readonly plan: RebuildPlan;
   readonly succession: Succession;
   readonly hasAliases: boolean | undefined;
+  readonly scope: RecoveryScope;
+}
+
+/** The fence takes time, in which the managers that it could not stop may have returned. Throws `refused` then. */
+async function refuseReturnedLeader(ws: Workspace, swarm: Swarm, { plan, scope }: Fencing): Promise<void> {
+  const names = plan.survivors.map(({ machine }) => machine);
+  const answers = await swarm.healths(names, ANSWER_MS);
+  try {
+    await askWitnesses(ws, swarm, { answers, fleet: null, newestBackupAt: 0 }, scope);
+  } catch (error) {
+    // The mark would otherwise keep the running swarm from changing anything.
+    swarm.forgetSurvey();
+    await finishMarks(ws, swarm, { clouds: false });
+    throw error;
+  }
 }
 
 /** The marks precede the power-off, which takes time and can fail. The destination's mark requires the new quorum. */
@@ -76,6 +94,7 @@ export function withFence(ws: Workspace, swarm: Swarm, actions: Actions, fencing
     stop: fence,
     rebuild: async (step, reportFailure) => {
       if (succession.fence.powerOff.length === 0) await fence();
+      await refuseReturnedLeader(ws, swarm, fencing);
       await actions.rebuild?.(step, reportFailure);
       await Promise.all([
         finishMarks(ws, swarm, { clouds: false }),

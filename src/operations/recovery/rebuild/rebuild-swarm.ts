@@ -24,7 +24,7 @@ import {
   describeRecreation,
   withUsableImage,
 } from '../recreate-machines.ts';
-import type { RecoveryVerdict } from '../../../planning/recovery/witnesses.ts';
+import type { RecoveryScope, RecoveryVerdict } from '../../../planning/recovery/witnesses.ts';
 import type { MachineFleet } from '../../../planning/machines/fleet.ts';
 import { monotonicMs } from '../../../concurrency/clock.ts';
 import { askWitnesses } from '../ask-witnesses.ts';
@@ -69,6 +69,7 @@ interface PlannedRebuild extends DecidedRebuild {
   readonly replacements: Replacements;
   /** Null if the managers have a leader and keep it. */
   readonly verdict: RecoveryVerdict | null;
+  readonly scope: RecoveryScope;
   readonly succession: Succession;
 }
 
@@ -112,14 +113,15 @@ async function planFrom(
   const { names, recreation, fleet } = replacements;
   const added = { names, recreated: namesIn(recreation), gone: recreation?.gone ?? [], moving: move?.workers };
   const decided = decideRebuild(observed, request, added);
-  if (!decided.plan.reform) return { ...decided, observed, replacements, verdict: null, succession: NO_SUCCESSION };
-
   const { managerIds, answers } = rebuildWitnesses(decided.plan, decided.input);
   const scope = { managerIds, spares: [...managers, ...names], allowSplitBrain };
+  const planned = { ...decided, observed, replacements, scope };
+  if (!decided.plan.reform) return { ...planned, verdict: null, succession: NO_SUCCESSION };
+
   const verdict = await askWitnesses(ws, swarm, { answers, fleet, relocation: move?.relocation }, scope);
   const succession = await planRebuildFence(ws, decided, fleet);
   const steps = [...fenceSteps(succession), ...decided.steps];
-  return { ...decided, steps, observed, replacements, verdict, succession };
+  return { ...planned, steps, verdict, succession };
 }
 
 /** Observes the cluster once, plans, and runs `act` with the plan. Only an outdated observation is repeated. */
@@ -252,9 +254,11 @@ async function confirmRebuild(
 async function runSteps<T>(
   ws: Workspace,
   request: RebuildRequest,
-  { plan, steps, replacements, succession, session: { access, open } }: PlannedRebuild & { readonly session: Session },
+  planned: PlannedRebuild & { readonly session: Session },
   end: (work: RebuildWork, context: EndContext) => Promise<T>,
 ): Promise<T> {
+  const { plan, steps, replacements, succession, scope } = planned;
+  const { access, open } = planned.session;
   const { store } = open;
   const { recreation } = replacements;
   const workers = request.move?.workers.joining ?? [];
@@ -283,7 +287,7 @@ async function runSteps<T>(
           warnAboutFirewall(ws, 'of the cluster', error);
         });
       },
-      ...withFence(ws, access.swarm, job.actions(context), { plan, succession, hasAliases: request.hasAliases }),
+      ...withFence(ws, access.swarm, job.actions(context), { plan, succession, scope, hasAliases: request.hasAliases }),
     };
     const entry = { summary: `rebuild the swarm from ${plan.survivor.machine}`, hasQuorum: !plan.reform };
     await recovery.warnOnFailure(() =>
