@@ -133,7 +133,20 @@ export const FENCE_STORIES = {
     BACKED_UP,
     isolate('mg0', 'mg1', 'mg2'),
     refused('backup restore latest --create', 5, 'running with a quorum', 'next: belt recover'),
+    refused('backup restore latest --create --allow-from 203.0.113.9', 5, 'running with a quorum'),
     off(''),
+  ],
+  'managers that return while a rebuild writes its marks keep their swarm': [
+    BACKED_UP,
+    [{ do: 'lose-regions', regions: ['a', 'b'] }, wait(40)],
+    {
+      ...run('swarm rebuild', 5, 'mg2 reported a running leader'),
+      during: { change: 1, step: { do: 'return-regions' } },
+    },
+    [wait(30), ...rows(2)],
+    ok('swarm status', '!mark'),
+    setUp(WRITE, CREATE, 'keep --once'),
+    byBob(ok('rm node2')),
   ],
   'recover names the fence of a rebuild that follows the start of a worker': [
     BACKED_UP,

@@ -56,9 +56,14 @@ export function planRestoreFence(ws: WorkspaceView, replaced: Replaced): Promise
  * running, and may have a quorum. A refused connection means that no agent runs there.
  */
 export function refuseRunningSuccessors(
-  { source, machines, fleet }: Pick<Replaced, 'source' | 'machines' | 'fleet'>,
-  { voters, fence }: Succession,
+  source: RestoreSource,
+  observed: Pick<Replaced, 'machines' | 'fleet'> & { readonly succession: Succession; readonly isRerun: boolean },
 ): void {
+  // An interrupted run may have left its own managers unreachable.
+  if (observed.isRerun) return;
+
+  const { machines, fleet } = observed;
+  const { voters, fence } = observed.succession;
   const silent = machines.answers.filter(
     ({ health, wrong, failure }) => health === null && !wrong && failure?.reason !== CONNECT_FAILURE.refused,
   );

@@ -50,11 +50,13 @@ import { observeDisks } from '../../backup/data/restore-disks.ts';
 import type { RestoreSource } from './source.ts';
 import { findStatelessManagers, withoutManagers } from '../../../swarm/recovery/stateless-managers.ts';
 import { savedGroups } from '../restore-groups.ts';
+import type { MachineFleet } from '../../../planning/machines/fleet.ts';
 import type { Succession } from '../../../planning/lifecycle/succession.ts';
 import { planRestoreFence, refuseRunningSuccessors } from './fence-restore.ts';
 
 export interface Observation extends ObservedRestore {
   readonly recreation: Recreation | null;
+  readonly fleet: MachineFleet | null;
   /** Every machine that the clouds list or the folder has recorded. */
   readonly listed: readonly Machine[];
   /** The machines to create and their price, as a phrase. Null if there are none. */
@@ -149,15 +151,15 @@ export async function observeRestore(
   const isSettled = request.allowFrom !== undefined || observed.machines.answers.some(({ health }) => health !== null);
   const running = (recreation?.fleet ?? fleet)?.machines.filter(({ status }) => status === 'active') ?? [];
   const notes = await checkOperatorAccess(ws, recreation?.batches ?? [], { isSettled, running });
-  // An interrupted run may have left its own managers unreachable.
-  if (!observed.isRerun) refuseRunningSuccessors({ source, machines: observed.machines, fleet }, observed.succession);
+  // With --allow-from, the firewall may be the cause, so this is checked once it admits the operator.
+  if (request.allowFrom === undefined) refuseRunningSuccessors(source, { ...observed, fleet });
   if (relocation !== null) {
     const records = savedRecords(full?.setup.records ?? {});
     notes.unshift(...describeRelocation(relocation), ...(await describeAddresses(ws, records, relocation)));
   }
   const known = recreation?.fleet ?? fleet;
   const listed = known === null ? [] : [...known.machines, ...known.doubles];
-  return { ...observed, ...surroundings, recreation, listed, order, notes };
+  return { ...observed, ...surroundings, recreation, fleet, listed, order, notes };
 }
 
 /** Asks the nodes that have answered. One that fails now is handled like any node that fails during a restore. */
@@ -301,6 +303,7 @@ export function forecastOnto(
     verdict: { isVerified: false, isOverridden: false, warnings: doubts },
     isRerun: false,
     recreation: null,
+    fleet: null,
     listed: [],
     order: null,
     notes: [],

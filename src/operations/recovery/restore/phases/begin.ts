@@ -2,6 +2,7 @@
 import { failureIn } from '../../../../errors.ts';
 import { formerManagers } from '../../../../planning/recovery/recreate-plan.ts';
 import { refuseReturnedManagers } from '../../../../planning/recovery/restore-nodes.ts';
+import type { Answer } from '../../../../planning/swarm/survey.ts';
 import { forget } from '../../../../state/machine-records.ts';
 import { writeRestoreFile } from '../../../../state/restore-file.ts';
 import { claimDestination } from '../../../../swarm/backups/ownership.ts';
@@ -13,6 +14,7 @@ import { stopReturned } from '../../../deferred/finish-deferred.ts';
 import { askWitnesses } from '../../ask-witnesses.ts';
 import { ANSWER_MS } from '../../../../workspace/silence-watch.ts';
 import type { Restore } from '../context.ts';
+import { refuseRunningSuccessors } from '../fence-restore.ts';
 import { admitOperator } from '../../operator-access.ts';
 
 /** Throws `refused` if a manager of the former swarm answers, or a node reports one. `gone` are not asked. */
@@ -20,7 +22,7 @@ export async function askFormerSwarm(
   { ws, plan, observed }: Restore,
   swarm: Swarm,
   gone: readonly string[],
-): Promise<void> {
+): Promise<Answer[]> {
   const { agents } = plan.backup;
   const { fleet = null } = observed.recreation ?? {};
   const known = [...formerManagers(agents.nodes), ...plan.workers].map(({ name }) => name);
@@ -30,15 +32,18 @@ export async function askFormerSwarm(
   const answers = await swarm.healths([...new Set(names)], ANSWER_MS);
   refuseReturnedManagers(answers, plan.epoch);
   await askWitnesses(ws, swarm, { answers, fleet, newestBackupAt: Date.parse(agents.takenAt) }, plan.scope);
+  return answers;
 }
 
 /** The swarm may be running, so the rules must keep admitting every machine. */
 export async function admitAndAsk(restore: Restore): Promise<void> {
-  const { ws, plan } = restore;
+  const { ws, plan, source, observed } = restore;
   const joining = Object.keys(ws.cluster().state.machines);
   const managers = formerManagers(plan.backup.agents.nodes).flatMap(({ name }) => (joining.includes(name) ? name : []));
   await admitOperator(ws, { managers, joining });
-  await withSwarm(ws, ws.cluster(), (swarm) => askFormerSwarm(restore, swarm, []));
+
+  const answers = await withSwarm(ws, ws.cluster(), (swarm) => askFormerSwarm(restore, swarm, []));
+  refuseRunningSuccessors(source, { ...observed, machines: { ...observed.machines, answers } });
 }
 
 /** A full or read-only store must not prevent a recovery. A refused restore removes both records. */

@@ -59,8 +59,8 @@ export function takeBackManagers({ plan, session }: SwarmStage): Promise<void> {
 }
 
 /** Creating machines takes minutes. Throws `refused` if the former swarm has returned meanwhile. */
-export function requireManagersStillLost(stage: SwarmStage): Promise<void> {
-  return askFormerSwarm(stage, stage.session.access.swarm, stage.plan.recreated);
+export async function requireManagersStillLost(stage: SwarmStage): Promise<void> {
+  await askFormerSwarm(stage, stage.session.access.swarm, stage.plan.recreated);
 }
 
 export function sendImages({ source: { full }, plan, transfers }: SwarmStage, signal: AbortSignal): Promise<void> {
