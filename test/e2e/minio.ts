@@ -6,11 +6,14 @@ import { sh, until } from './stage.ts';
 
 const MINIO = '/opt/belt-minio/bin/minio';
 
-/** Serves the bucket `backups` from `folder` on `host`, the gateway of a cluster's network. */
-export async function startMinio(folder, host, { id = 'belt-test', secret = 'belt-test-secret' } = {}) {
-  const url = `http://${host}:9000`;
+/**
+ * Serves the bucket `backups` from `folder` on `host`, the gateway of a cluster's network. Every MinIO also listens on
+ * loopback, and shares that port with the others, so a store on loopback requires a `port` of its own.
+ */
+export async function startMinio(folder, host, { id = 'belt-test', secret = 'belt-test-secret', port = 9000 } = {}) {
+  const url = `http://${host}:${port}`;
   const credentials = { MINIO_ROOT_USER: id, MINIO_ROOT_PASSWORD: secret };
-  const server = spawn(MINIO, ['server', '--quiet', '--address', `${host}:9000`, `${folder}/data`], {
+  const server = spawn(MINIO, ['server', '--quiet', '--address', `${host}:${port}`, `${folder}/data`], {
     env: { ...credentials, HOME: folder, MINIO_UPDATE: 'off', MINIO_BROWSER: 'off' },
     stdio: ['ignore', 'ignore', 'inherit'],
   });

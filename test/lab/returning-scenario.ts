@@ -21,7 +21,11 @@ const WATCH_MS = 75_000;
 
 /** The EC2 fake and MinIO accept the same key. */
 export const CREDENTIALS = { id: 'AKIAFAKE', secret: 'belt-test-secret' };
-export const STORE_URL = 'http://127.0.0.1:9000';
+const STORE_PORT = 9900;
+export const STORE_URL = `http://127.0.0.1:${STORE_PORT}`;
+
+export const startStore = ({ folder }) =>
+  startMinio(`${folder}/minio`, '127.0.0.1', { ...CREDENTIALS, port: STORE_PORT });
 
 const CLUSTER_FILE = `groups:
   managers: { role: manager, topology: 1/1, size: 2gb, names: 'mg[0:9]', regions: [${LOST}] }
@@ -88,7 +92,7 @@ export async function returnWithController(session, { isReleased, isScheduled })
   const { lab, setup } = session;
   const program = isReleased ? await releasedProgram(session.folder, RELEASED) : BELT;
   const destination = isScheduled ? 's3://backups/shop' : 'backups';
-  const store = isScheduled ? await startMinio(`${session.folder}/minio`, '127.0.0.1', CREDENTIALS) : null;
+  const store = isScheduled ? await startStore(session) : null;
   const relays = relayApis(lab, [setup.env.AWS_ENDPOINT_URL, store?.url].filter(Boolean));
   try {
     await build(session, program, destination);

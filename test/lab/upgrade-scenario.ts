@@ -7,12 +7,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 
 import { continueAfterRecovery } from '../after-recovery.ts';
-import { startMinio } from '../e2e/minio.ts';
 import { RELEASE, RELEASE_COMMIT, releasedProgram } from '../release/released-agent.ts';
 import { sectionsOf } from '../tutorial.ts';
 import { until } from '../until.ts';
 import { database, failRegions } from './region-scenario.ts';
-import { CREDENTIALS, RELEASED, relayApis } from './returning-scenario.ts';
+import { RELEASED, relayApis, startStore } from './returning-scenario.ts';
 import { BELT } from './session.ts';
 
 const [LOST, TARGET] = ['eu-west-1', 'eu-central-1'];
@@ -143,7 +142,7 @@ async function removeCluster(session) {
 /** A cluster of the last release has an application, a controller, a backup schedule and a deploy token. */
 export async function upgradeLastRelease(session) {
   const released = await releasedProgram(session.folder, RELEASE_COMMIT);
-  const store = await startMinio(`${session.folder}/minio`, '127.0.0.1', CREDENTIALS);
+  const store = await startStore(session);
   const relays = relayApis(session.lab, [session.setup.env.AWS_ENDPOINT_URL, store.url]);
   try {
     session.program = released;
