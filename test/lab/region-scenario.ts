@@ -123,8 +123,10 @@ async function failWithoutTrace(session, application, { lost, script, relocate }
   const outage = await failRegions(session, lost);
   await lab.fabric.moveOperator(NEW_OPERATOR);
 
-  // managers-lost.sh of 0.7 runs this after a rebuild that the firewall has kept from the managers.
-  await expectExit(session, `backup restore latest --create --yes ${relocate} --allow-from me`, 5, /still managers/);
+  // The firewall makes the surviving managers look lost.
+  const restore = `backup restore latest --create --yes ${relocate} --allow-from me`;
+  await expectExit(session, restore, 5, /^next: .* --allow-from me --allow-data-loss$/m);
+  await expectExit(session, `${restore} --allow-data-loss`, 5, /still managers/);
   const endShortage = setup.sellOut();
   const { code, stderr } = await runScript(session, script);
   assert.equal(code, 1);

@@ -18,7 +18,7 @@ import type { RestoreSource } from './source.ts';
 /** The part of a restore that its fence requires. */
 interface Fenced {
   readonly ws: WorkspaceView;
-  readonly request: Pick<RestoreRequest, 'allowSplitBrain'>;
+  readonly request: Pick<RestoreRequest, 'allowSplitBrain' | 'allowFrom'>;
   readonly source: RestoreSource;
   readonly observed: { readonly succession: Succession };
 }
@@ -83,14 +83,12 @@ export function refuseRunningSuccessors(
   });
 }
 
-const confirm = (
-  { ws, request, source }: Fenced,
-  doubts: Pick<Succession, 'runningQuorum' | 'copied'>,
-): Promise<void> =>
-  confirmSuccession(ws, doubts, {
-    allowSplitBrain: request.allowSplitBrain,
-    command: cmd`belt ${source.record.resume}`,
-  });
+function confirm({ ws, request, source }: Fenced, doubts: Pick<Succession, 'runningQuorum' | 'copied'>): Promise<void> {
+  const { allowSplitBrain, allowFrom } = request;
+  // The firewall only changes after the confirmation.
+  const access = allowFrom === undefined ? [] : ['--allow-from', allowFrom];
+  return confirmSuccession(ws, doubts, { allowSplitBrain, command: cmd`belt ${source.record.resume} ${access}` });
+}
 
 export const confirmRestoreFence = (restore: Fenced): Promise<void> => confirm(restore, restore.observed.succession);
 
