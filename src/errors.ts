@@ -131,6 +131,9 @@ export const TARGET_FULL = 'target full';
 /** The `reason` of an error about a bastion that did not accept the TCP connection in time, and may be off. */
 export const SILENT_BASTION = 'silent bastion';
 
+/** The `reason` of an error about an SSH server that turns connections away for now. */
+export const BUSY_SERVER = 'busy server';
+
 /** The `reason` of an `unreachable` error about an agent. */
 export const CONNECT_FAILURE = {
   /** No TCP connection in time. The machine is off, or a firewall drops the packets. */

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { BeltError, CONNECT_FAILURE, failureIn, isBeltError, SILENT_BASTION } from '../errors.ts';
 import { joinHostPort } from '../net/addresses.ts';
+import { whileBusy } from './busy.ts';
 import { type ExecResult, runCommand } from './channel.ts';
 import type { DialOptions } from './dial.ts';
 import { forwardThrough } from './forward.ts';
@@ -138,12 +139,13 @@ async function logInThrough(
 ): Promise<SharedLogin> {
   const hop = hops.at(-1) as Hop;
   const route = routeKey(hops);
+  const open = (): Promise<Login> => whileBusy(() => openLogin(hops, options), options.signal);
   const login = await acquireLogin({
     route,
     endpoint: joinHostPort(hop.host, hop.port),
     skipsCheck: () => options.isUnchecked === true,
-    accepts: (open) => fitsHop(hop, open),
-    open: () => rememberingFailures(JSON.stringify(hops.map(expectationOf)), () => openLogin(hops, options)),
+    accepts: (other) => fitsHop(hop, other),
+    open: () => rememberingFailures(JSON.stringify(hops.map(expectationOf)), open),
   });
   hop.onHostKey?.(login.hostKey);
   return login;

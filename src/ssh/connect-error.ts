@@ -2,7 +2,7 @@
  * What a failed connection attempt means, in belt's words. Pure; decides on error codes, levels and what the server
  * sent, never on the text of a library's message.
  */
-import { BeltError, cmd, type HintInput } from '../errors.ts';
+import { BeltError, BUSY_SERVER, cmd, type HintInput } from '../errors.ts';
 import { isBusyLine, mismatch, type Offers, type Opening } from './opening.ts';
 
 export interface ConnectContext {
@@ -113,6 +113,24 @@ function loginError(error: unknown, where: string, { machine, host, port, user, 
   );
 }
 
+/** For a server that has sent `lines` in place of its version. */
+export function busyError(
+  where: string,
+  lines: readonly string[],
+  about: { readonly machine?: string; readonly cause: unknown },
+): BeltError {
+  const words = clip(lines.join(' '));
+  return new BeltError('unreachable', `The SSH server of ${where} refuses connections for now: "${words}"`, {
+    ...about,
+    reason: BUSY_SERVER,
+    retryable: true,
+    hint: {
+      rerun: true,
+      text: 'It is busy (MaxStartups), or has blocked this computer for a while (PerSourcePenalties).',
+    },
+  });
+}
+
 /** What a server says that does not begin as SSH does; null where it may be SSH all the same. */
 function otherWords(
   lines: readonly string[],
@@ -122,15 +140,7 @@ function otherWords(
   if (lines.length === 0) return null;
 
   const words = `"${clip(lines.join(' '))}"`;
-  if (lines.some(isBusyLine))
-    return new BeltError('unreachable', `The SSH server of ${where} refuses connections for now: ${words}`, {
-      ...about,
-      retryable: true,
-      hint: {
-        rerun: true,
-        text: 'It is busy (MaxStartups), or has blocked this computer for a while (PerSourcePenalties).',
-      },
-    });
+  if (lines.some(isBusyLine)) return busyError(where, lines, about);
   return new BeltError('ssh_protocol', `${where} is not an SSH server. It responded: ${words}`, {
     ...about,
     hint: 'Check the address and port.',

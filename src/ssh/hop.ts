@@ -7,10 +7,12 @@ import { BeltError, cmd, isBeltError, SILENT_BASTION } from '../errors.ts';
 import { joinHostPort } from '../net/addresses.ts';
 import { type KeySources, loginMethods } from './agent-keys.ts';
 import { establishedLogin, type SshPrivateKey } from './client.ts';
-import { systemReason } from './connect-error.ts';
+import { busyError, systemReason } from './connect-error.ts';
 import { type DialOptions, dialSsh } from './dial.ts';
 import { type HostKey, HostKeyCheck, type HostKeyPolicy, hostKeyAlgorithms, isPinned } from './host-key.ts';
+import { LoginRecord } from './login-record.ts';
 import type { Login } from './logins.ts';
+import { isBusyLine } from './opening.ts';
 import { LOGIN_MS } from './shared-connection.ts';
 import type { UserLogin } from './user-config.ts';
 
@@ -85,6 +87,8 @@ export async function logInToHop(hop: Hop, policy: HostKeyPolicy, socket: Duplex
 
   const methods = loginMethods(hop.user, hop, hop.ownKey);
   let offered = 0;
+  const record = new LoginRecord();
+  record.listenTo(socket, client);
   socket.on('error', (error) => client.emit('error', error));
   client.connect({
     sock: socket,
@@ -98,6 +102,7 @@ export async function logInToHop(hop: Hop, policy: HostKeyPolicy, socket: Duplex
 
   try {
     await Promise.race([ready, closed]);
+    record.done(socket);
   } catch (error) {
     ready.catch(() => {});
     client.destroy();
@@ -105,6 +110,9 @@ export async function logInToHop(hop: Hop, policy: HostKeyPolicy, socket: Duplex
     if (isBeltError(hostKey.refusal)) throw hostKey.refusal;
     if (signal.aborted)
       throw unreachable(hop, `the login timed out after ${LOGIN_MS / 1000}s`, { reason: 'ETIMEDOUT' });
+
+    const lines = record.seen()?.opening.lines ?? [];
+    if (lines.some(isBusyLine)) throw busyError(joinHostPort(hop.host, hop.port), lines, { cause: error });
     throw loginError(error, hop);
   }
 

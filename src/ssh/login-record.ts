@@ -20,7 +20,8 @@ export class LoginRecord {
   #methods: readonly string[] | null = null;
   #partial = false;
 
-  constructor(ours: Offers) {
+  /** `ours` is only required to diagnose a mismatch of algorithms. */
+  constructor(ours: Offers = { kex: [], hostKey: [], cipher: [], mac: [] }) {
     this.#ours = ours;
   }
 

@@ -7,7 +7,9 @@ import type { Machine } from '../../machines/machine.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { plainShell } from '../../quote.ts';
 import { type Hop, execThrough } from '../../ssh/bastion.ts';
+import { whileBusy } from '../../ssh/busy.ts';
 import type { ExecResult } from '../../ssh/channel.ts';
+import type { SshConnectOptions } from '../../ssh/client.ts';
 import type { HostKey } from '../../ssh/host-key.ts';
 import {
   type HostQuestion,
@@ -81,14 +83,14 @@ export function ownLogin(ws: WorkspaceView, route: readonly Hop[]): OwnLogin {
   };
 }
 
-/** Logs in with the cluster's key, in a single attempt. It takes no lock and pins no host key. */
+/** Logs in with the cluster's key, and only waits for a server that is busy. It takes no lock and pins no host key. */
 export function machineShell(ws: WorkspaceView, machine: Machine, signal = ws.signal): HostShell {
   return shellOver(async (command) => {
     const { files, state } = ws.cluster();
     const routes = await routesOf(ws);
     const pinned =
       state.hostKeys[machine.name]?.keys ?? (machine.hostKey === undefined ? undefined : [machine.hostKey]);
-    await using connection = await routes.logIn(machine, {
+    const options: SshConnectOptions = {
       host: operatorAddress(machine) ?? machine.name,
       port: machine.sshPort,
       user: machine.sshUser,
@@ -97,7 +99,8 @@ export function machineShell(ws: WorkspaceView, machine: Machine, signal = ws.si
       keyFile: files.sshKey,
       hostKey: pinned === undefined ? 'first-sight' : { pinned },
       signal,
-    });
+    };
+    await using connection = await whileBusy(() => routes.logIn(machine, options), signal);
     return await connection.exec(command, { ...SCRIPT, signal });
   }, machine);
 }
