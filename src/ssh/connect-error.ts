@@ -3,6 +3,7 @@
  * sent, never on the text of a library's message.
  */
 import { BeltError, BUSY_SERVER, cmd, type HintInput } from '../errors.ts';
+import { SSH_PORT } from '../net/ports.ts';
 import { isBusyLine, mismatch, type Offers, type Opening } from './opening.ts';
 
 export interface ConnectContext {
@@ -70,6 +71,8 @@ export function connectError(error: unknown, context: ConnectContext): BeltError
   }
   const reason = context.timedOut ? 'timed out' : systemReason(error);
   const words = lastWords(seen);
+  // belt only knows its own connections, and the user's ssh may have used up a rate limit.
+  const limit = code === 'ECONNREFUSED' && port === SSH_PORT ? ' If it has ufw limit, connect again after 30s.' : '';
   return new BeltError('unreachable', `Cannot reach ${where} over SSH: ${reason}${words}`, {
     machine,
     cause: error,
@@ -77,7 +80,7 @@ export function connectError(error: unknown, context: ConnectContext): BeltError
     retryable: !LASTING.has(String(code)),
     hint: LASTING.has(String(code))
       ? `Check the address ${host} and your DNS settings.`
-      : { commands: [cmd`belt ls`], text: 'Check that the machine is running.' },
+      : { commands: [cmd`belt ls`], text: `Check that the machine is running.${limit}` },
   });
 }
 
