@@ -26,13 +26,9 @@ describe.skipIf(skipReason !== null)('servers that limit SSH', () => {
       `ssh -F none -i .ssh/id_ed25519 -oBatchMode=yes -oStrictHostKeyChecking=no -oUserKnownHostsFile=/dev/null ${login}@${site.addresses[name]} true`,
     );
 
-  /** Runs a command while every server refuses connections, or is about to. */
+  /** Runs a command while the busy and the penalizing servers refuse connections. */
   async function underLimits(command) {
-    await Promise.all([
-      ...busy.map((name) => site.on(name, HOLD)),
-      ...penalizing.map((name) => ssh(name, 'nobody')),
-      ...limited.map((name) => ssh(name)),
-    ]);
+    await Promise.all([...busy.map((name) => site.on(name, HOLD)), ...penalizing.map((name) => ssh(name, 'nobody'))]);
     for (const name of [busy[0], penalizing[0]])
       await until(`${name} refuses a login`, 10_000, async () => (await ssh(name)).code !== 0);
     return user.belt(command);
@@ -56,6 +52,8 @@ describe.skipIf(skipReason !== null)('servers that limit SSH', () => {
   afterAll(() => site.close());
 
   test('plan and apply succeed', async () => {
+    // belt cannot know of the operator's own connections, and allows for two of them.
+    await Promise.all([...limited, ...limited].map((name) => ssh(name)));
     expect(await underLimits('plan')).toContain('0 → 13 machines');
     await underLimits('apply --yes');
     expect((await user.nodes()).map(({ status }) => status)).toEqual(Array(13).fill('ready'));
@@ -68,5 +66,10 @@ describe.skipIf(skipReason !== null)('servers that limit SSH', () => {
       expect(listed.map(({ status }) => status)).toEqual(Array(13).fill('active'));
     }
     await underLimits("exec 'm[1:3],w[1:10]' -- true");
+  });
+
+  test('more commands than the rate limit admits succeed', async () => {
+    for (let round = 0; round < 6; round += 1) await user.belt(`exec ${limited.join()} -- true`);
+    expect(await user.belt(`exec ${limited[0]} -- echo reached`)).toContain('reached');
   });
 });
