@@ -40,7 +40,7 @@ prepare_queued() {
   if queued "$on_engine"; then
     start_engine && eval "$(.ci/engine env)" || return
     step tools 900 sh -c '.ci/moto && .ci/compose && .ci/traefik && .ci/minio' || return
-    step images 2400 bin/node test/e2e/setup.ts || return
+    step images 2400 node test/e2e/setup.ts || return
   fi
   if queued lab; then
     step package 600 scripts/install-package.sh "$results/package" || return

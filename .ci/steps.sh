@@ -40,7 +40,7 @@ finish() {
   jobs -pr | xargs -r kill 2>/dev/null
   # An engine that was already running belongs to someone else.
   [ -z "${owns_engine-}" ] || .ci/engine stop >/dev/null 2>&1
-  bin/node scripts/sum-results.ts "$results" "$SECONDS" || status=1
+  node scripts/sum-results.ts "$results" "$SECONDS" || status=1
   rm -rf "$results"
   exit "$status"
 }

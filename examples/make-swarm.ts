@@ -2,7 +2,7 @@
  * Creates a swarm of three managers and two workers on simulated machines, then removes it. Use an empty directory for
  * each run, because belt does not form a second swarm in a cluster that has lost its managers.
  *
- * In a clone, with Node.js 24: `node --conditions=source examples/make-swarm.ts`
+ * In a clone: `node --conditions=source examples/make-swarm.ts`
  */
 import { createMachines, formSwarm, joinSwarm, removeMachines, type Workplace } from 'swarmbelt';
 

@@ -2,7 +2,7 @@
  * Recovers a cluster after any loss, in the way that loses least. Prints the plan, and changes nothing without `--yes`.
  * In an empty directory, specify the backups and their key, from which belt recreates the folder and the cluster file.
  *
- * In a clone, with Node.js 24: `node --conditions=source examples/recover-swarm.ts [--yes] [BACKUPS KEY]`
+ * In a clone: `node --conditions=source examples/recover-swarm.ts [--yes] [BACKUPS KEY]`
  */
 import { parseArgs } from 'node:util';
 

@@ -1,8 +1,8 @@
 /**
- * `npm run build`: what is published, which needs no other package and runs on Node.js 20. `dist/belt.cjs` is the
+ * `npm run build`: what is published, which needs no other package. `dist/belt.cjs` is the
  * CLI's start; `command-line.ts` makes the two files of all the rest of it. Clouds' SDKs and other large packages are
  * files beside them. `dist/lib/host.cjs` is the host process of the local driver, `dist/lib/library.js`
- * belt for programs; `dist/belt-agent.mjs` the agent and `dist/belt-exporter.mjs` the exporter, for Node.js 24.
+ * belt for programs; `dist/belt-agent.mjs` the agent and `dist/belt-exporter.mjs` the exporter.
  * `dist/dashboard` is the dashboard's page.
  */
 import { chmod, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { lockedRuntimes } from '../src/bootstrap/runtime-program.ts';
 import { buildCommit } from '../src/files/build-commit.ts';
 import { type BundleMetadata, bundledComponents, notices, sbom } from '../src/files/third-party.ts';
 import { bundlePage } from '../src/operations/dashboard/http/page.ts';
-import { buildVersion, bundleWithNotices } from '../src/swarm-agent/bundle.ts';
+import { AGENT_TARGET, buildVersion, bundleWithNotices } from '../src/swarm-agent/bundle.ts';
 import { buildTypes } from './build-types.ts';
 import { buildProgram, COMMAND_LINE, LIBRARY } from './command-line.ts';
 import { manPage } from './reference.ts';
@@ -168,7 +168,7 @@ const common: BuildOptions = {
   absWorkingDir: root,
   bundle: true,
   platform: 'node',
-  target: 'node20',
+  target: AGENT_TARGET,
   format: 'cjs',
   outExtension: { '.js': '.cjs' },
   minify: true,
@@ -183,21 +183,14 @@ const common: BuildOptions = {
     BELT_COMMIT: JSON.stringify(buildCommit()),
   },
 };
-const optionalPoly1305: Plugin = {
-  name: 'optional-poly1305',
-  setup: (bundle) =>
-    bundle.onResolve({ filter: /^\.\/crypto\/poly1305\.js$/ }, () => ({
-      path: path.join(root, 'scripts/optional-poly1305.cjs'),
-    })),
-};
 const strict = "'use strict';const __beltUrl=require('node:url').pathToFileURL(__filename).href;";
 
+/** Admits 24, because the controller and the single binary run this file on the servers' Node.js. */
 const TOO_OLD =
-  'if(parseInt(process.versions.node)<20){' +
-  'console.error(`belt: Node.js 20 or newer is needed; this is ${process.version}.`);process.exit(1)}';
+  'if(parseInt(process.versions.node)<24){' +
+  'console.error(`belt requires Node.js 26, but this is ${process.version}.`);process.exit(1)}';
 const own: BuildOptions = { ...common, sourcemap: 'linked', sourcesContent: false, banner: { js: strict } };
 const inner: BuildOptions = {
-  inject: ['scripts/older-node.ts'],
   plugins: [plainWidth, sshWhenUsed, packagesApart, ec2SdkApart, builtinsWhenUsed, plainLetters],
 };
 
@@ -269,7 +262,6 @@ const results = await Promise.all([
     entryPoints: { ssh2: 'ssh2' },
     outdir: at('dist/lib'),
     keepNames: true,
-    plugins: [optionalPoly1305],
   }),
   build({
     ...common,

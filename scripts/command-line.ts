@@ -9,6 +9,8 @@ import path from 'node:path';
 
 import { build, type BuildOptions, type Metafile, transform } from 'esbuild';
 
+import { AGENT_TARGET } from '../src/swarm-agent/bundle.ts';
+
 /** Entry points for the first file: help, shell completion, and `ls` with its dependencies. */
 const FREQUENT_ENTRY_POINTS = [
   /^src\/cli\/(main|process|commands|command-context|views\/list|commands\/(ls|completion))\.ts$/,
@@ -110,7 +112,12 @@ export async function buildProgram(
 
   const chunks = await Promise.all(
     outputFiles.map(async ({ path: file, text }) => {
-      const transformOptions = { sourcefile: file, sourcesContent: false, platform: 'node', target: 'node20' } as const;
+      const transformOptions = {
+        sourcefile: file,
+        sourcesContent: false,
+        platform: 'node',
+        target: AGENT_TARGET,
+      } as const;
       const { code: commonJs } = await transform(text, {
         ...transformOptions,
         sourcemap: 'inline',

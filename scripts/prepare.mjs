@@ -1,9 +1,9 @@
 /**
- * npm's `prepare` script: builds `dist/` when belt is installed from a git URL or a folder. It does nothing for
- * `npm ci` in a clone. This file is JavaScript because it runs on the user's Node.js 20, before any dependency exists.
+ * npm's `prepare` script: builds `dist/` when belt is installed from a git URL or a folder. It builds nothing for
+ * `npm ci` in a clone. This file is JavaScript, so that an older Node.js can report that it is too old.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, rmSync, unlinkSync } from 'node:fs';
 import path from 'node:path';
 
 const root = realpathSync(path.join(import.meta.dirname, '..'));
@@ -38,6 +38,14 @@ process.stderr.write('belt does not run on Windows itself. Install and run it in
 process.exit(1);
 }
 
+if (!process.features.typescript) {
+  process.stderr.write(`belt requires Node.js 26, but this is ${process.version}.\n`);
+  process.exit(1);
+}
+
+// npm links the servers' Node.js here, where it would replace the user's in every npm script.
+rmSync(path.join(root, 'node_modules/.bin/node'), { force: true });
+
 if (needsBuild()) {
   if (isGlobal && isTemporaryClone) restoreDestination();
   const options = { cwd: root, stdio: ['ignore', 2, 2] };
@@ -47,7 +55,7 @@ if (needsBuild()) {
     const flags = ['--include=dev', '--include=optional', '--ignore-scripts', '--no-audit', '--no-fund'];
     execFileSync('npm', ['ci', ...local, ...flags], options);
   }
-  execFileSync(path.join(root, 'bin/node'), ['scripts/build.ts'], options);
+  execFileSync(process.execPath, ['scripts/build.ts'], options);
   // npm can exit before it has deleted a large clone, which then stays in its cache.
   if (isGlobal && isTemporaryClone) execFileSync('rm', ['-rf', 'node_modules'], options);
 }

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import type { JsonTestResult, JsonTestResults } from 'vitest/reporters';
+import type { JsonTestResult, JsonTestResults } from 'vitest/node';
 
 interface AllowedSkip {
   readonly file?: string;

@@ -1,6 +1,6 @@
 /**
  * Renders stdin as an SVG of a terminal, with the commands highlighted:
- * `bin/node scripts/terminal-picture.ts < excerpt.txt > docs/quickstart.svg`. The README shows the part of
+ * `node scripts/terminal-picture.ts < excerpt.txt > docs/quickstart.svg`. The README shows the part of
  * `npm run quickstart` from `belt recover` to the end of `swarm status`.
  */
 const COLUMN_WIDTH_PX = 7.8;

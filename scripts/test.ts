@@ -21,7 +21,7 @@ const root = path.dirname(import.meta.dirname);
 async function buildInto(folder: string): Promise<void> {
   execFileSync(process.execPath, [path.join(root, 'scripts/build.ts'), folder], { stdio: 'inherit' });
   cpSync((await agentBundle()).path, path.join(folder, 'dist/belt-agent.mjs'));
-  for (const name of ['package.json', 'templates', 'bin/belt', 'bin/node'])
+  for (const name of ['package.json', 'templates', 'bin/belt'])
     cpSync(path.join(root, name), path.join(folder, name), { recursive: true });
   symlinkSync(path.join(root, 'node_modules'), path.join(folder, 'node_modules'));
 }

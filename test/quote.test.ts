@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import fc from './property.ts';
+import * as fc from './property.ts';
 import { expect, test } from 'vitest';
 import { loginCommand, plainShell, quoteCommand, quoteWord } from '../src/quote.ts';
 
@@ -17,11 +17,11 @@ test.each([
 
 test('a NUL byte is a bug of the caller', () => expect(() => quoteWord('a\0b')).toThrow('NUL'));
 
-test('a shell reads back exactly the words that were quoted', () => {
+test('a shell reads back exactly the words that were quoted', async () => {
   const word = fc
     .string({ unit: 'binary', maxLength: 30 })
     .filter((text) => !text.includes('\0') && text.isWellFormed());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word, { minLength: 20, maxLength: 60 }), (words) => {
       const { stdout } = spawnSync('/bin/sh', ['-c', `printf '%s\\0' ${quoteCommand(words)}`], { encoding: 'utf8' });
       expect(stdout.split('\0').slice(0, -1)).toEqual(words);

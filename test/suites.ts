@@ -99,7 +99,6 @@ const ROOT = [
   'test/swarm-agent/mesh/wireguard',
   'test/ssh/client',
   'test/security/hostile-project',
-  'test/security/node-lookup',
   'test/cli/full-disk',
   'test/swarm/backups/disks',
   'test/swarm/volumes/mount-disk',

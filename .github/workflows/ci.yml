@@ -16,14 +16,11 @@ jobs:
   macos:
     runs-on: macos-latest
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix: { node: [20, 24] }
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v5
-        with: { node-version: '${{ matrix.node }}' }
+        with: { node-version: 26 }
       - run: npm install --global --allow-git=root "git+file://$PWD"
       - name: Run the README's first example
         working-directory: ${{ runner.temp }}

@@ -11,7 +11,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: ${{ inputs.minutes }}
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Killed agents must be reaped. Stock servers keep their disks and their executable memory in /dev/shm.
       options: --init --privileged --cgroupns=host --tmpfs /dev/shm:rw,exec,size=12g
       volumes:

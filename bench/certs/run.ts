@@ -2,7 +2,7 @@
  * Certificates per second from certificate requests, belt beside `cfssl serve` (Debian's golang-cfssl), P-256 both, in
  * turns in one run:
  *
- *     bin/node bench/certs/run.ts [--seconds 4] [--rounds 3] [--in-flight 16]
+ *     node bench/certs/run.ts [--seconds 4] [--rounds 3] [--in-flight 16]
  *
  * Both are asked over HTTP on loopback by the same client; belt has one thread, cfssl runs once with every core and
  * once with one thread (GOMAXPROCS=1). The last row is belt's own call without HTTP, as a manager makes it. Each

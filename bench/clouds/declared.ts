@@ -3,7 +3,7 @@
  * time on each cloud's fake, with the real rate limits. Exits with 1 if calls were throttled, or if a phase took much
  * longer than the limits and waves require.
  *
- * Usage: `bin/node bench/clouds/declared.ts [MACHINES] [SCALED TO] [CLOUD…]`
+ * Usage: `node bench/clouds/declared.ts [MACHINES] [SCALED TO] [CLOUD…]`
  */
 import '../../test/loopback-only.cjs';
 import { CLOUDS } from '../../test/clouds/at-limits.ts';

@@ -1,5 +1,5 @@
 /**
- * How long 5,000 machines take on each cloud's fake with its real limits, beside what the limits alone allow: `bin/node
+ * How long 5,000 machines take on each cloud's fake with its real limits, beside what the limits alone allow: `node
  * bench/clouds/main.ts [MACHINES]`, in virtual time. Ends with 1 where a run took more than 1.2 times the floor and 10
  * s, or more than one call was throttled.
  */

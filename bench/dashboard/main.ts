@@ -39,7 +39,7 @@ async function updateCosts(page, forMs) {
   const devtools = await page.context().newCDPSession(page);
   await devtools.send('Performance.enable');
   const totals = [];
-  for (const end = Date.now() + forMs; Date.now() < end; ) {
+  for (const end = Date.now() + forMs; Date.now() < end;) {
     await page.waitForRequest(/api\/state/);
     const { metrics } = await devtools.send('Performance.getMetrics');
     totals.push(1000 * metrics.find(({ name }) => name === 'TaskDuration').value);

@@ -3,7 +3,7 @@
  * `local`. Exits with 1 if the file takes more than 1.2 times as long. A busy machine slows both methods, so they
  * alternate and the load is printed.
  *
- * Usage: `bin/node bench/declared/main.ts [WORKERS] [ROUNDS]`
+ * Usage: `node bench/declared/main.ts [WORKERS] [ROUNDS]`
  */
 import { writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';

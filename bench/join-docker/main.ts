@@ -4,7 +4,7 @@
  * a loop of `ssh … docker swarm join`, and the same all at once. Machines of the docker driver with real engines;
  * engines and agents are there before.
  *
- *     bin/node bench/join-docker/main.ts [--rounds 20] [--workers 10]
+ *     node bench/join-docker/main.ts [--rounds 20] [--workers 10]
  *
  * belt's time is the whole command, its start and the agents' own join (certificates, Raft) among it. A round counts as
  * failed when its command fails or the manager does not list every worker as ready within a minute. After each the

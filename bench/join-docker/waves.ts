@@ -4,7 +4,7 @@
  * in a plain network namespace. The swarm has no ingress network, because every engine would set up an endpoint on the
  * shared CPUs. Both methods use the same engines and start after the same idle period.
  *
- *     bin/node bench/join-docker/waves.ts [--engines 100] [--rounds 20] [--compared 5]
+ *     node bench/join-docker/waves.ts [--engines 100] [--rounds 20] [--compared 5]
  *
  * Requires root, and Debian's docker.io and containerd (`.ci/engine start` installs them).
  */
@@ -81,7 +81,7 @@ async function settle(): Promise<void> {
  */
 async function secondsUntilReady(startedAt: number): Promise<number> {
   const seen = new Set<string>();
-  for (let reportAt = PROGRESS_S; ; ) {
+  for (let reportAt = PROGRESS_S; ;) {
     for (const { ID, Status } of await workers()) if (Status.State === 'ready') seen.add(ID);
     const seconds = (performance.now() - startedAt) / 1000;
     if (seen.size === count) return seconds;

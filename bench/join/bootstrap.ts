@@ -2,7 +2,7 @@
  * Bootstrap and join as belt does them, on machines of the local driver, beside what nobody can do without: starting as
  * many bare Node processes.
  *
- *     bin/node bench/join/bootstrap.ts [--machines 100] [--rounds 3] [--window 50]
+ *     node bench/join/bootstrap.ts [--machines 100] [--rounds 3] [--window 50]
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

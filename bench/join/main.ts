@@ -3,7 +3,7 @@
  * so one session a host), on the same hosts in the same run: against the machines of the local driver, and against one
  * OpenSSH server.
  *
- *     bin/node bench/join/main.ts [--hosts 200] [--rounds 3] [--window 50]
+ *     node bench/join/main.ts [--hosts 200] [--rounds 3] [--window 50]
  *
  * SERVER CPU is what the server and its sessions spent, FLOOR that spread over the cores: no client could end sooner,
  * were it itself free. Sessions run with an empty home: what an account starts in its .bashrc would hide everything

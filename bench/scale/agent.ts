@@ -2,7 +2,7 @@
  * Measures the idle memory and startup CPU time of one agent, as it runs on a 512 MB machine. The baseline is a bare
  * Node.js process with a TLS listener and one mutual TLS connection.
  *
- * `bin/node bench/scale/agent.ts ['OPTION… VARIABLE=VALUE…' …]` also measures each given set of Node.js options and
+ * `node bench/scale/agent.ts ['OPTION… VARIABLE=VALUE…' …]` also measures each given set of Node.js options and
  * environment variables.
  */
 import { type ChildProcess, spawn } from 'node:child_process';

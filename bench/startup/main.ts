@@ -1,5 +1,5 @@
 /**
- * `bin/node bench/startup/main.ts`: how long `belt --help` and `belt ls` take as packaged, with a cold and a warm
+ * `node bench/startup/main.ts`: how long `belt --help` and `belt ls` take as packaged, with a cold and a warm
  * compile cache, beside a bare `node -e 0`; and the same typed as users do, by the Node.js of the PATH. Medians of
  * BELT_BENCH_ROUNDS (21) rounds, interleaved, so that a busy moment hits all alike.
  */

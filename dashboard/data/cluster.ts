@@ -44,7 +44,7 @@ export function useLiveCluster(): { readonly cluster: Cluster | null; readonly c
     const follow = async (): Promise<never> => {
       let cluster: Cluster | null = null;
       let clockOffset = 0;
-      for (let since = 0; ; ) {
+      for (let since = 0; ;) {
         try {
           cluster = apply(cluster, await get<StateUpdate>(`/api/state?since=${since}`));
           [since, clockOffset] = [cluster.version, cluster.now - Date.now()];

@@ -13,7 +13,7 @@ const RETRY_MS = 3_000;
 async function readEntries(target: string, signal: AbortSignal, onEntry: (entry: LogEntry) => void): Promise<void> {
   const { body } = await request(`/api/logs?${new URLSearchParams({ target })}`, signal);
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
-  for (let pending = ''; ; ) {
+  for (let pending = ''; ;) {
     const chunk = await reader?.read();
     if (chunk?.value === undefined) return;
     const lines = (pending + chunk.value).split('\n');

@@ -38,15 +38,7 @@ export interface AzurePorts {
 }
 
 export type Lane =
-  | 'putVm'
-  | 'changeVm'
-  | 'deleteVm'
-  | 'listVm'
-  | 'putSet'
-  | 'networkWrite'
-  | 'networkRead'
-  | 'group'
-  | 'groupRead';
+  'putVm' | 'changeVm' | 'deleteVm' | 'listVm' | 'putSet' | 'networkWrite' | 'networkRead' | 'group' | 'groupRead';
 /** Every call passes ARM's front door as well as its own provider's. */
 const DOOR: Readonly<Record<Lane, string>> = {
   putVm: 'armWrite',
@@ -70,8 +62,6 @@ interface Clients {
   readonly network: NetworkManagementClient;
   readonly resources: ResourceManagementClient;
   readonly subscription: string;
-  /** The token of the page after this one. Each SDK stores it in a place of its own. */
-  readonly nextPageOf: (page: unknown) => string | undefined;
   readonly watch: Pick<RegionApi, 'login'> & { readonly options: AzureOptions & { readonly outages: Outages } };
   /** Resource provider registrations that this process has started, by namespace. */
   readonly registrations: Map<string, Promise<unknown>>;
@@ -82,7 +72,6 @@ export class AzureApi implements Clients {
   readonly network: NetworkManagementClient;
   readonly resources: ResourceManagementClient;
   readonly subscription: string;
-  readonly nextPageOf: Clients['nextPageOf'];
   readonly registrations: Clients['registrations'];
   readonly watch: Clients['watch'];
   /** How networks and addresses, which take seconds, are waited for. */
@@ -95,7 +84,6 @@ export class AzureApi implements Clients {
     this.network = clients.network;
     this.resources = clients.resources;
     this.subscription = clients.subscription;
-    this.nextPageOf = clients.nextPageOf;
     this.registrations = clients.registrations;
     this.watch = clients.watch;
     this.#ports = ports;
@@ -171,15 +159,11 @@ export class AzureApi implements Clients {
       resources: new resources.ResourceManagementClient(credential, subscription, common),
     };
     for (const { pipeline } of Object.values(clients)) boundRequests(pipeline, ports.requestTimeoutMs);
-    const nextPageOf = (page: unknown): string | undefined =>
-      (page as { continuationToken?: string }).continuationToken ??
-      network.getContinuationToken(page) ??
-      resources.getContinuationToken(page);
     const watch = {
       options: { ...options, outages: options.outages ?? new Outages() },
       login: () => credential.getToken('https://management.azure.com/.default'),
     };
-    const shared = { ...clients, watch, subscription, nextPageOf, registrations: new Map() };
+    const shared = { ...clients, watch, subscription, registrations: new Map() };
     return new AzureApi(shared, new RateLimiter(limitsOf(options.limit_scale), ports.pace ?? realPace), ports);
   }
 
@@ -249,12 +233,12 @@ export class AzureApi implements Clients {
             await list()
               .byPage(continuationToken === undefined ? {} : { continuationToken })
               .next()
-          ).value as T[] | undefined,
+          ).value as (T[] & { continuationToken?: string }) | undefined,
         signal,
       );
       if (items === undefined) return found;
       found.push(...items.map(keep));
-      continuationToken = this.nextPageOf(items);
+      continuationToken = items.continuationToken;
       if (continuationToken === undefined || continuationToken === '') return found;
     }
     throw new BeltError('driver', 'Azure returned more than 1,000 pages of results');

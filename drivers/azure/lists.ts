@@ -8,7 +8,6 @@
 import type { VirtualMachine } from '@azure/arm-compute';
 import { monotonicMs } from '../../src/concurrency/clock.ts';
 import { type Answers, gather } from '../../src/concurrency/fan-out.ts';
-import { allowManyListeners } from '../../src/concurrency/shared-signal.ts';
 import { isBeltError } from '../../src/errors.ts';
 import { failureMatters, listRegions, REMEMBER_MS } from '../../src/provision/outages.ts';
 import { type AzureApi, CONCURRENCY, type Lane, type PagedList } from './api.ts';
@@ -54,7 +53,7 @@ async function listEitherWay<T>(api: AzureApi, listing: Listing<T>, signal: Abor
   if (monotonicMs() < (skipped.get(listing.scope) ?? 0)) return listing.byRegion(signal);
 
   const ended = new AbortController();
-  const limit = allowManyListeners(AbortSignal.any([signal, ended.signal]));
+  const limit = AbortSignal.any([signal, ended.signal]);
   const { promise: stalled, resolve: stall } = Promise.withResolvers<void>();
   const timer = setTimeout(stall, STALL_MS);
   const regional = stalled.then(() => listing.byRegion(limit));

@@ -142,8 +142,8 @@ export async function putSecurityGroup(
     const securityRules = difference.rules.map(({ name, ...properties }) => ({ name, properties }));
     const properties = { ...there?.properties, securityRules };
     const body = { location: region, tags: { ...there?.tags, ...ownTags(cluster) }, properties };
-    const customHeaders = there?.etag === undefined ? {} : { 'if-match': there.etag };
-    const options = { abortSignal: signal, ...api.wait, requestOptions: { customHeaders } };
+    const headers = there?.etag === undefined ? {} : { 'if-match': there.etag };
+    const options = { abortSignal: signal, ...api.wait, requestOptions: { headers } };
     const put = () => api.resources.resources.beginCreateOrUpdateByIdAndWait(id.slice(1), NETWORK_API, body, options);
     try {
       await api.call('networkWrite', put, signal);

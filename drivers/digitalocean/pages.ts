@@ -18,7 +18,7 @@ export async function allPages<S extends v.GenericSchema>(
   const Page = v.object({ [key]: v.array(item), meta: v.optional(v.object({ total: v.number() })) });
   const found: v.InferOutput<S>[] = [];
   let [before, rereads, empty] = [0, 0, 0];
-  for (let page = 1; found.length < ITEMS_MAX; ) {
+  for (let page = 1; found.length < ITEMS_MAX;) {
     const answer = await get({ page, per_page: PAGE });
     const checked = check(Page, answer, path) as Record<string, v.InferOutput<S>[]> & { meta?: { total: number } };
     const items = checked[key] as v.InferOutput<S>[];

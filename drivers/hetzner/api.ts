@@ -116,7 +116,7 @@ export class Api {
       return { items: field(reply, path, v.array(schema)), ...parse(Pagination, reply, path).meta.pagination };
     };
     let found: v.InferOutput<S>[] = [];
-    for (let page = 1, before = 0, rereads = 0; page <= PAGES_MAX && rereads <= REREADS; ) {
+    for (let page = 1, before = 0, rereads = 0; page <= PAGES_MAX && rereads <= REREADS;) {
       const { items, next_page: next, total_entries: total } = await this.retrying(() => read(page));
       found.push(...items);
       // A deletion moves an item back onto a page that was already read.

@@ -101,7 +101,7 @@ export class ServerCreator {
     const { pace } = this.#region.ports;
     await pace.sleep(Math.max(0, this.#lostMs + LATE_MS - pace.now()), this.#signal);
     const end = pace.now() + SCHEDULING_TIMEOUT_MS;
-    for (let isPending = true; isPending && pace.now() < end; ) {
+    for (let isPending = true; isPending && pace.now() < end;) {
       const byName = Map.groupBy(await this.#poller.poll(), ({ name }) => name);
       const isLate = ([name, { length }]: [string, readonly Server[]]): boolean =>
         length > 1 || this.#abandoned.has(name);
@@ -205,7 +205,7 @@ export class ServerCreator {
   async #reasonOf(server: Server | undefined): Promise<BeltError> {
     const { pace } = this.#region.ports;
     let seen = server;
-    for (const end = pace.now() + REASON_MS; seen !== undefined && seen.fault === undefined && pace.now() < end; ) {
+    for (const end = pace.now() + REASON_MS; seen !== undefined && seen.fault === undefined && pace.now() < end;) {
       await pace.sleep(REASON_POLL_MS, this.#signal);
       ({ server: seen } = await this.#region.read('nova', `/servers/${seen.id}`, OneServer, this.#signal));
     }

@@ -10,7 +10,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - run: npm install --global --allow-git=root --allow-remote=root '${{ vars.PACKAGE_URL }}'
       - name: Plan
         run: |

@@ -2,10 +2,14 @@
 import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { chmodSync, copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { machine } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import { build } from 'esbuild';
+
+import { runtimeProgram } from '../../src/bootstrap/runtime-program.ts';
+import { AGENT_TARGET } from '../../src/swarm-agent/bundle.ts';
 
 /** The marker that Node.js checks in its own executable. */
 const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
@@ -19,7 +23,7 @@ export async function buildBinary(file: string, runtime: string, archive: string
     outfile: at('start.cjs'),
     bundle: true,
     platform: 'node',
-    target: 'node24',
+    target: AGENT_TARGET,
     format: 'cjs',
     minify: true,
     external: ['esbuild'],
@@ -32,14 +36,15 @@ export async function buildBinary(file: string, runtime: string, archive: string
     assets: { package: archive },
   };
   writeFileSync(at('sea.json'), JSON.stringify(config));
-  run('--experimental-sea-config', at('sea.json'));
+  // The blob's format depends on the release, and the runtime of another architecture does not run here.
+  run(await runtimeProgram(machine()), '--experimental-sea-config', at('sea.json'));
   copyFileSync(runtime, file);
   chmodSync(file, 0o755);
   const postject = fileURLToPath(new URL('../../node_modules/postject/dist/cli.js', import.meta.url));
-  run(postject, file, 'NODE_SEA_BLOB', at('blob'), '--sentinel-fuse', FUSE);
+  run(process.execPath, postject, file, 'NODE_SEA_BLOB', at('blob'), '--sentinel-fuse', FUSE);
 }
 
-function run(...args: string[]): void {
-  const { status } = spawnSync(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });
+function run(node: string, ...args: string[]): void {
+  const { status } = spawnSync(node, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   if (status !== 0) throw new Error(`node ${args.join(' ')} exited with ${status}`);
 }

@@ -12,13 +12,14 @@ export interface Release {
   readonly arch: string;
   /** The unpacked npm package. */
   readonly unpacked: string;
-  /** The Node.js executable, and the npm package name under which belt looks for it. */
+  /** The Node.js executable, and the name and version of the npm package in which belt looks for it. */
   readonly runtime: string;
   readonly name: string;
+  readonly runtimeVersion: string;
 }
 
 /** Copies the package's files into `root`. */
-export function stageFiles(root: string, { unpacked, runtime, name }: Release): void {
+export function stageFiles(root: string, { unpacked, runtime, name, runtimeVersion }: Release): void {
   const home = path.join(root, 'usr/lib/belt');
   const node = path.join(home, 'node_modules', name);
   for (const folder of [home, path.join(root, 'usr/bin'), path.join(root, 'usr/share/doc/belt'), `${node}/bin`])
@@ -27,7 +28,7 @@ export function stageFiles(root: string, { unpacked, runtime, name }: Release): 
     cpSync(path.join(unpacked, part), path.join(home, part), { recursive: true });
   cpSync(runtime, path.join(node, 'bin/node'));
   chmodSync(path.join(node, 'bin/node'), 0o755);
-  writeFileSync(path.join(node, 'package.json'), JSON.stringify({ name, version: process.versions.node }));
+  writeFileSync(path.join(node, 'package.json'), JSON.stringify({ name, version: runtimeVersion }));
   for (const [from, to] of [
     ['LICENSE', 'copyright'],
     ['CHANGELOG.md', 'changelog'],

@@ -9,7 +9,7 @@ if [ "$(id -u)" = 0 ]; then prefix=${2:-/usr/local}; else prefix=${2:-$HOME/.loc
 case $(uname -s)-$(uname -m) in
   Linux-x86_64) arch=x64 ;;
   Linux-aarch64) arch=arm64 ;;
-  *) echo "The standalone binary requires Linux on x86_64 or aarch64. With Node.js 20 or newer, run: npm install --global swarmbelt-*.tgz" >&2; exit 2 ;;
+  *) echo "The standalone binary requires Linux on x86_64 or aarch64. With Node.js 26, run: npm install --global swarmbelt-*.tgz" >&2; exit 2 ;;
 esac
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -19,7 +19,7 @@ import { machine, tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { runtimeProgram } from '../../src/bootstrap/runtime-program.ts';
+import { runtimePackage, runtimeProgram } from '../../src/bootstrap/runtime-program.ts';
 import { buildBinary } from './binary.ts';
 import { stageFiles, buildDeb } from './deb.ts';
 import { addRuntimeNotices } from './runtime-notices.ts';
@@ -53,7 +53,8 @@ try {
     const program = await runtimeProgram(uname);
     await buildBinary(path.join(out, `belt-${version}-linux-${node}`), program, embedded, folder);
     const files = path.join(folder, arch);
-    const release = { version, arch, unpacked, runtime: program, name: `node-linux-${node}` };
+    const { name, version: runtimeVersion } = runtimePackage(uname);
+    const release = { version, arch, unpacked, runtime: program, name, runtimeVersion };
     stageFiles(files, release);
     buildDeb(path.join(out, `belt_${version}_${arch}.deb`), files, release);
   }

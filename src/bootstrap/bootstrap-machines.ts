@@ -282,7 +282,7 @@ async function runtimeFor(
   isLocal: boolean,
 ): Promise<DesiredState['runtime']> {
   const onFetch = (): void => reportFetch(name, report);
-  if (isLocal) return { link: await hostRuntime(onFetch) };
+  if (isLocal) return { link: hostRuntime() };
   if (archiveOf !== undefined) return { sha256: (await archiveOf(facts)).sha256 };
 
   const working = facts.runtime !== null && 'sha256' in facts.runtime ? facts.runtime.sha256 : null;

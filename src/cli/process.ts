@@ -18,7 +18,7 @@ const LINGER_MS = 1_000;
 
 /** Runs the line this process was started with and sets its exit code. */
 export async function main(): Promise<void> {
-  // Every machine of a bulk listens to the same signal, and Node.js 20 warns from the eleventh on.
+  // Concurrent calls share emitters, and Node.js warns from the eleventh listener on.
   setMaxListeners(0);
   setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_ATTEMPT_MS);
   const stop = new AbortController();

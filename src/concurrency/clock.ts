@@ -1,5 +1,4 @@
 /** Injectable time and randomness, so that tests can simulate hours and run hundreds of agents in one process. */
-import { allowManyListeners } from './shared-signal.ts';
 import { currentTracer } from './trace.ts';
 import { BeltError } from '../errors.ts';
 
@@ -42,10 +41,10 @@ export const systemClock: Clock = {
 
 /** Aborts with `signal` or after `ms` of real time. For external calls, which a simulated clock cannot end. */
 export function within(ms: number, signal: AbortSignal): AbortSignal {
-  // Node.js 20 garbage-collects an `AbortSignal.timeout` that only another signal references, so it never fires.
+  // Unlike `AbortSignal.timeout`, this has a reason that names the duration.
   const timeout = new AbortController();
   setTimeout(() => timeout.abort(new DOMException(`timed out after ${ms} ms`, 'TimeoutError')), ms).unref();
-  const limited = allowManyListeners(AbortSignal.any([signal, timeout.signal]));
+  const limited = AbortSignal.any([signal, timeout.signal]);
   currentTracer()?.limit(ms, { outer: signal, timer: timeout.signal, limited });
   return limited;
 }

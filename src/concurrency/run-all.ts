@@ -2,7 +2,6 @@
  * Bulk work: a sliding window over many items. One slow item holds up its own place only, one failure hides nothing.
  */
 import { asBeltError, assert, BeltError, type Outcome } from '../errors.ts';
-import { allowManyListeners } from './shared-signal.ts';
 
 export interface RunAllOptions<T, R> {
   /** Items worked on at once. */
@@ -24,7 +23,6 @@ export async function runAll<T, R>(
   options: RunAllOptions<T, R>,
 ): Promise<Outcome<R>[]> {
   assert(Number.isInteger(options.limit) && options.limit >= 1, 'a window has room for one at least');
-  allowManyListeners(options.signal);
   const outcomes = new Array<Outcome<R>>(items.length);
   let next = 0;
   let done = 0;

@@ -1,5 +1,4 @@
 /** Runs a list of tasks, each as soon as the tasks that it waits for have ended. */
-import { allowManyListeners } from './shared-signal.ts';
 import { assert, BeltError } from '../errors.ts';
 
 export interface Scheduled {
@@ -65,7 +64,7 @@ export async function runWhenReady<T extends Scheduled>(
   outer: AbortSignal,
 ): Promise<void> {
   const cancel = new AbortController();
-  const signal = allowManyListeners(AbortSignal.any([outer, cancel.signal]));
+  const signal = AbortSignal.any([outer, cancel.signal]);
   const failures: unknown[] = [];
   const running: Promise<void>[] = [];
 

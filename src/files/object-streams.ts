@@ -106,7 +106,7 @@ async function* inParts(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
   const part = Buffer.allocUnsafe(size);
   let length = 0;
   for await (const chunk of chunks)
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const slice = chunk.subarray(at, at + size - length);
       part.set(slice, length);
       [at, length] = [at + slice.length, (length + slice.length) % size];

@@ -87,7 +87,7 @@ const CHANGE_DIRECTORY = cmd`mkdir -p ~/belt && cd ~/belt`;
 function findUnsafeComponent(folder: string, user: User): { readonly reason: string; readonly fix: Command } | null {
   let rest = path.resolve(folder).split(path.sep).filter(Boolean);
   let at: string = path.sep;
-  for (let links = 0; ; ) {
+  for (let links = 0; ;) {
     const facts = lstatSync(at);
     if (facts.isSymbolicLink()) {
       if (!isOwn(facts, user))

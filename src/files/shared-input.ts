@@ -23,7 +23,7 @@ export class SharedInput implements AsyncDisposable {
 
   /** The whole input from its start. Throws if the source or the temporary file fails. */
   async *read(): AsyncGenerator<Buffer> {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       while (position === this.#size && !this.#ended) {
         this.#reading ??= this.#readMore();
         await this.#reading;

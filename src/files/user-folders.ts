@@ -14,7 +14,7 @@ export function userFolder(kind: 'config' | 'state', env: Readonly<Record<string
   return path.isAbsolute(folder) ? path.join(folder, 'belt') : null;
 }
 
-/** Enables the compile cache (not in Node.js 20). Avoids the default in /tmp, where other users could plant code. */
+/** Enables the compile cache. Avoids the default in /tmp, where other users could plant code. */
 export function enableCompileCache(): void {
-  module.enableCompileCache?.(path.join(cacheFolder(), 'code'));
+  module.enableCompileCache(path.join(cacheFolder(), 'code'));
 }

@@ -1,9 +1,6 @@
 /** Selects the HTTP proxy for a URL from HTTPS_PROXY, HTTP_PROXY, ALL_PROXY and NO_PROXY. */
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
-
-import { HttpProxyAgent } from 'http-proxy-agent';
-import { HttpsProxyAgent } from 'https-proxy-agent';
 import type { SecureContext } from 'node:tls';
 
 import { BeltError } from '../errors.ts';
@@ -62,12 +59,6 @@ function isExcepted(host: string, list: string): boolean {
   });
 }
 
-/** Node.js has its own proxy support since 24.5. The agent's bundle relies on it, and leaves the libraries out. */
-function hasProxySupport(version: string): boolean {
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  return major > 24 || (major === 24 && minor >= 5);
-}
-
 interface AgentSettings {
   readonly maxSockets?: number;
   readonly keepAlive?: boolean;
@@ -81,21 +72,10 @@ export function httpAgents(url: string, env: Environment, options: AgentSettings
 }
 
 /** The agents that send requests for `url` through its proxy, or null if it has none. */
-export function proxyAgents(
-  url: string,
-  env: Environment,
-  given: AgentSettings = {},
-  nodeVersion: string = process.versions.node,
-): Agents | null {
+export function proxyAgents(url: string, env: Environment, given: AgentSettings = {}): Agents | null {
   const proxy = proxyFor(url, env)?.href;
   if (proxy === undefined) return null;
-  const options = { ...given, ...PATIENT_CONNECT };
-  if (hasProxySupport(nodeVersion)) {
-    const settings = { ...options, proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
-    return { http: new HttpAgent(settings), https: new HttpsAgent(settings) };
-  }
-  const https = new HttpsProxyAgent(proxy, options);
-  // The constructor applies the context only to the proxy's own certificate.
-  if (options.secureContext !== undefined) Object.assign(https.options, { secureContext: options.secureContext });
-  return { http: new HttpProxyAgent(proxy, options), https };
+
+  const settings = { ...given, ...PATIENT_CONNECT, proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
+  return { http: new HttpAgent(settings), https: new HttpsAgent(settings) };
 }

@@ -1,7 +1,7 @@
 /** The HTTP sender of belt's own clients. It uses the environment's proxy, bounds every wait, and follows no redirects. */
 import { type IncomingHttpHeaders, type IncomingMessage, request as plainRequest } from 'node:http';
 import { request as tlsRequest } from 'node:https';
-import { createSecureContext } from 'node:tls';
+import { createSecureContext, getCACertificates } from 'node:tls';
 import { getStreamAsBuffer, MaxBufferError } from 'get-stream';
 
 import { type Pace, realPace } from '../concurrency/clock.ts';
@@ -69,16 +69,10 @@ function agentsFor({ origin }: URL, { ca, sockets = Number.POSITIVE_INFINITY }: 
   const known = pools.get(key);
   if (known !== undefined) return known;
   // Parsing the certificates takes tens of milliseconds, so the connections share one context.
-  const trusted = ca === undefined ? {} : { secureContext: createSecureContext({ ca: [...systemCertificates(), ca] }) };
+  const trusted = ca === undefined ? {} : { secureContext: createSecureContext({ ca: [...getCACertificates(), ca] }) };
   const agents = httpAgents(origin, process.env, { keepAlive: true, maxSockets: sockets, ...trusted }, KEEP_ALIVE_MS);
   pools.set(key, agents);
   return agents;
-}
-
-/** Node.js 20 only exposes its bundled certificates. */
-function systemCertificates(): readonly string[] {
-  const tls = process.getBuiltinModule('node:tls');
-  return (tls as Partial<typeof tls>).getCACertificates?.('default') ?? tls.rootCertificates;
 }
 
 /** Returns the reply as a stream, which the caller must read or destroy. Rejects with {@link NoAnswer}. */

@@ -8,7 +8,7 @@ const RUN_MAX = 10_000;
 
 export function encodeNames(names: readonly string[]): string {
   const parts: string[] = [];
-  for (let at = 0; at < names.length; ) {
+  for (let at = 0; at < names.length;) {
     const first = names[at] as string;
     const step = stepBetween(first, names[at + 1]);
     let more = 0;

@@ -60,7 +60,7 @@ export function overlaps(a: Cidr, b: Cidr): boolean {
 export function* freeBlocks(pool: Cidr, prefix: number, taken: readonly Cidr[]): Generator<Cidr> {
   const step = 1n << BigInt(bitsOf(pool.family) - prefix);
   const end = pool.base + sizeOf(pool);
-  for (let base = pool.base; base < end; ) {
+  for (let base = pool.base; base < end;) {
     const candidate: Cidr = { family: pool.family, base, prefix };
     const conflict = taken.find((other) => overlaps(candidate, other));
     if (conflict === undefined) yield candidate;

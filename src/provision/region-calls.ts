@@ -5,7 +5,6 @@
  * longer, so a small second request decides whether the region is down or only slow. After such a failure, calls to a
  * silent region fail at once, and calls to a region that returned errors are not retried.
  */
-import { allowManyListeners } from '../concurrency/shared-signal.ts';
 import { monotonicMs, realPace, untilAborted } from '../concurrency/clock.ts';
 import { CLOUD_RETRY, LOOK_RETRY, type RetryPorts, withRetry } from '../concurrency/retry.ts';
 import { BeltError, isBeltError } from '../errors.ts';
@@ -70,7 +69,7 @@ async function look<T>(api: RegionApi, call: Call<T>, signal: AbortSignal, retry
     () => undefined,
   );
 
-  const limit = allowManyListeners(AbortSignal.any([signal, down.signal]));
+  const limit = AbortSignal.any([signal, down.signal]);
   const onRetry = (error: BeltError): void => {
     progress.lastError = error;
   };

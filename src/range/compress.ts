@@ -47,7 +47,7 @@ function bracket(numbers: ReadonlySet<number>, width: number): string {
   const text = (n: number): string => String(n).padStart(width, '0');
   const sorted = [...numbers].sort((a, b) => a - b);
   const items: string[] = [];
-  for (let at = 0; at < sorted.length; ) {
+  for (let at = 0; at < sorted.length;) {
     let end = at;
     while (sorted[end + 1] === (sorted[end] as number) + 1) end += 1;
     const first = text(sorted[at] as number);

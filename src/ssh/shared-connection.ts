@@ -1,7 +1,6 @@
 /** Connections to a machine that share one login. */
 import type { Duplex } from 'node:stream';
 
-import { allowManyListeners } from '../concurrency/shared-signal.ts';
 import { BeltError, isBeltError } from '../errors.ts';
 import { NO_SESSION } from './channel.ts';
 import { connectionOf, logIn, privateKeyOf, type SshConnection, type SshConnectOptions } from './client.ts';
@@ -48,7 +47,6 @@ export async function connectShared(options: SshConnectOptions, sharing: Sharing
   const shared = await acquireLogin({ route, endpoint, accepts, open, skipsCheck });
   const connection = connectionOf(shared, machine);
   const ended = new AbortController();
-  allowManyListeners(ended.signal);
   const onEnd = (act: () => void): void => ended.signal.addEventListener('abort', act, { once: true });
 
   // sshd limits the sessions of one login (MaxSessions), and other connections may have used them up.

@@ -10,8 +10,7 @@ import { connectSsh, type SshConnectOptions, type SshConnection } from './client
 import { QUIET_MS } from './dial.ts';
 
 export type NextAttempt =
-  | { readonly retry: true; readonly delayMs: number }
-  | { readonly retry: false; readonly error: BeltError };
+  { readonly retry: true; readonly delayMs: number } | { readonly retry: false; readonly error: BeltError };
 
 const FIRST_DELAY_MS = 250;
 const MAX_DELAY_MS = 5_000;

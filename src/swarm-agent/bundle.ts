@@ -13,6 +13,13 @@ import { replaceFile } from '../files/atomic-file.ts';
 import { buildCommit } from '../files/build-commit.ts';
 import type { BundleMetadata } from '../files/third-party.ts';
 
+/**
+ * The Node.js line on servers. Later lines require libatomic, which many servers lack and cannot install offline. The
+ * controller runs the CLI's code there, so every bundle has this target.
+ */
+export const AGENT_NODE = 24;
+export const AGENT_TARGET = `node${AGENT_NODE}`;
+
 export interface AgentBundle {
   readonly path: string;
   /** Lower-case hex: what a machine compares before it replaces its agent. */
@@ -123,13 +130,11 @@ export async function bundleWithNotices(
     bundle: true,
     write: false,
     platform: 'node',
-    target: 'node24',
+    target: AGENT_TARGET,
     format: 'cjs',
     // Of packages that come in both forms the one of which only what is used is taken: 135 KB less.
     mainFields: ['module', 'main'],
     minify: true,
-    // Only older versions of Node.js require these (http/proxy.ts).
-    external: ['http-proxy-agent', 'https-proxy-agent'],
     // Or valibot's pattern for emoji, which nothing uses, becomes a call that stays and runs at each start.
     supported: { 'regexp-unicode-property-escapes': true },
     legalComments: 'none',

@@ -10,7 +10,6 @@
  */
 import { monotonicMs } from '../concurrency/clock.ts';
 import { runAll } from '../concurrency/run-all.ts';
-import { allowManyListeners } from '../concurrency/shared-signal.ts';
 import { waitingFor } from '../concurrency/trace.ts';
 import { BeltError, isBeltError, isSilence, isSlowResponse } from '../errors.ts';
 import { isSameMachine } from '../machines/identity.ts';
@@ -185,7 +184,7 @@ class Watch implements SilenceWatch, AsyncDisposable {
     if (probes.length === 0) return;
     for (const probe of probes) this.#probes.set(probe.machine.name, probe);
 
-    const signal = allowManyListeners(AbortSignal.any([origin.signal, this.#stop.signal]));
+    const signal = AbortSignal.any([origin.signal, this.#stop.signal]);
     const ws = origin.with({ silence: undefined, link: undefined }, { signal, listener: SILENT });
     const run = async (): Promise<void> =>
       withRecordedSwarm(ws, ws.cluster(), [], (swarm) => runProbes(swarm, probes, signal));

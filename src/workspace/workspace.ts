@@ -1,5 +1,4 @@
 /** What an operation runs with: where it stands, the cluster, its drivers, who listens, and the moment to stop. */
-import { allowManyListeners } from '../concurrency/shared-signal.ts';
 import { lostMachines, withoutPresumed } from '../planning/machines/deferred.ts';
 import { hideLost } from '../provision/hide-lost.ts';
 import type { LostMachine } from '../state/deferred-entry.ts';
@@ -210,7 +209,6 @@ export class Workspace {
   readonly #drivers = new Map<string, Promise<Driver>>();
 
   constructor(ports: Ports, listener: Listener, choice: Choice, command: string, consents = new Consents(ports.env)) {
-    allowManyListeners(ports.signal);
     this.ports = ports;
     this.listener = listener;
     this.unsaved = choice.unsaved ?? new UnsavedChanges();

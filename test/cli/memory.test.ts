@@ -1,10 +1,8 @@
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 
 const CONTEXT = new URL('../../src/cli/command-context.ts', import.meta.url).href;
-const NODE = fileURLToPath(new URL('../../bin/node', import.meta.url));
 
 /**
  * Loads a cloud driver, repeatedly parses a large list while keeping the last, and prints the young generation size.
@@ -23,6 +21,6 @@ const READ_LISTS = `
 `;
 
 test('the CLI keeps its young generation small when it reads long lists', async () => {
-  const { stdout } = await promisify(execFile)(NODE, ['--input-type=module', '--eval', READ_LISTS]);
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', READ_LISTS]);
   expect(Number(/young (\d+)/.exec(stdout)?.[1])).toBeLessThanOrEqual(8 * 1024 * 1024);
 });

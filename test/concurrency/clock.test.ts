@@ -1,7 +1,7 @@
 /** Timeouts, cancellation and time formatting. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from '../property.ts';
+import * as fc from '../property.ts';
 import { expect, test } from 'vitest';
 
 import { isoTime, untilAborted, within } from '../../src/concurrency/clock.ts';
@@ -34,7 +34,7 @@ test('untilAborted abandons a promise on abort, and otherwise passes its result 
   await expect(untilAborted(new Promise(() => undefined), stop.signal)).rejects.toMatchObject({ code: 'interrupted' });
 });
 
-test('isoTime matches Date.toISOString', () => {
+test('isoTime matches Date.toISOString', async () => {
   const years = fc.date({ min: new Date('1000-01-01'), max: new Date('9999-12-31'), noInvalidDate: true });
-  fc.assert(fc.property(years, (date) => void expect(isoTime(date.getTime())).toBe(date.toISOString())));
+  await fc.assert(fc.property(years, (date) => void expect(isoTime(date.getTime())).toBe(date.toISOString())));
 });

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 
 import { runWhenReady } from '../../src/concurrency/schedule.ts';
@@ -69,9 +69,9 @@ test.each([
 
 test('exactly the needed tasks whose predecessors have ended are running, in any graph and order', async () => {
   const shape = fc.record({ after: fc.option(fc.array(fc.nat(), { maxLength: 3 })), isNeeded: fc.boolean() });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(shape, { maxLength: 9 }),
-    fc.infiniteStream(fc.nat()),
+    fc.iterator(fc.nat(), { minLength: Number.POSITIVE_INFINITY }),
     async (shapes, picks) => {
       const tasks = shapes.map(({ after, isNeeded }, at) => ({
         id: String(at),

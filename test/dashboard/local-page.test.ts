@@ -14,7 +14,6 @@ import { SOURCE_MAIN } from '../program.ts';
 
 const MARKUP = '<img/src=x/onerror=alert(1)><b>bold</b>';
 const WAIT = { timeout: 45_000 };
-// biome-ignore lint/performance/useDomNodeTextContent: the tests check what is visible
 const textOf = (locator) => expect.poll(() => locator.innerText(), WAIT);
 
 let browser;

@@ -8,7 +8,6 @@ import { card, launchBrowser, skipsBrowser } from './browser.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
 const WAIT = { timeout: 45_000 };
-// biome-ignore lint/performance/useDomNodeTextContent: the tests check what is visible
 const textOf = (locator) => expect.poll(() => locator.innerText(), WAIT);
 
 const stop = new AbortController();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as v from 'valibot';
 import { describe, expect, test } from 'vitest';
 
@@ -51,7 +51,7 @@ describe('the label', () => {
     ...['a.com`)||Host(`b.com', 'a.com/x`)', 'a.com/{{env}}', 'a.com/../x', 'a.com/x?y', 'a.com//x'],
   ])('refuses %j', (label) => expect(parseDomains(label).problems).toHaveLength(1));
 
-  test('admits no character of a rule or a template, and reads its own output', () => {
+  test('admits no character of a rule or a template, and reads its own output', async () => {
     const parts = fc.constantFrom(
       'a.com',
       'ü',
@@ -74,7 +74,7 @@ describe('the label', () => {
       expect(text).toMatch(/^[\w.:/, -]*$/);
       expect(formatDomains(parseDomains(text).domains)).toBe(text);
     });
-    fc.assert(property, { seed: 1, numRuns: 2_000 });
+    await fc.assert(property, { seed: 1, numRuns: 2_000 });
   });
 
   const convert = (services) =>

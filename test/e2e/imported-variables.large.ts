@@ -1,6 +1,6 @@
 /** Imported env files, with `docker compose config` as the truth. No cluster takes part. */
 import path from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 import { originOf } from '../../src/operations/stacks/check-variables.ts';
@@ -89,7 +89,7 @@ const environmentOf = async (project) => (await project.load()).loaded.project.s
 
 describe.skipIf(skipReason !== null)('imported env files', () => {
   test('mean what they meant on the disk, and set acts like an edit of the file', async () => {
-    const property = fc.asyncProperty(history, async ({ files, edit, shell }) => {
+    const property = fc.property(history, async ({ files, edit, shell }) => {
       using project = new ImportedProject({ ...PROJECT, ...render(files) });
       await project.import(...RANDOM_FILES);
       const { read } = await expectSameMeaning(project, files);

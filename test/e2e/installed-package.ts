@@ -1,16 +1,11 @@
-/** belt as a user installs it: packed by npm, run by the newest Node.js, with an empty cache. Requires `.ci/node`. */
-import { existsSync } from 'node:fs';
+/** belt as a user installs it: packed by npm, with an empty cache. */
 import path from 'node:path';
 import { expect } from 'vitest';
 
 import { ROOT } from '../install/context.ts';
-import { DOWNLOADS } from './npm-registry.ts';
-
-export const NEWEST_NODE = `${DOWNLOADS}/bin/node`;
 
 /** Installs the package into the session's folder, and makes it the session's belt. Returns the package's folder. */
 export async function installPackage(session, registry) {
-  if (!existsSync(NEWEST_NODE)) throw new Error('The newest Node.js is missing. Run .ci/node.');
   const { folder, env } = session;
   const prefix = path.join(folder, 'prefix');
 
@@ -18,7 +13,7 @@ export async function installPackage(session, registry) {
   for (const name of Object.keys(env)) if (/^npm_/i.test(name)) delete env[name];
   const systemPath = env.PATH.split(':').filter((one) => !one.includes('node_modules'));
   Object.assign(env, {
-    PATH: [`${prefix}/bin`, path.dirname(NEWEST_NODE), ...systemPath].join(':'),
+    PATH: [`${prefix}/bin`, ...systemPath].join(':'),
     XDG_CACHE_HOME: path.join(folder, 'cache'),
     npm_config_cache: path.join(folder, 'cache/npm'),
     npm_config_registry: registry.url,

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { buildVersion } from '../../src/swarm-agent/bundle.ts';
 import { DASHBOARD_CHECK, ROOT } from '../install/context.ts';
 import { dockerPortTests } from './docker-port.ts';
-import { installPackage, NEWEST_NODE } from './installed-package.ts';
+import { installPackage } from './installed-package.ts';
 import { PINNED, PINNED_FILE, startRegistry } from './npm-registry.ts';
 import { Session } from './session.ts';
 import { writeWebContext } from './stack-images.ts';
@@ -94,7 +94,7 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
   test('has its commit, every template and example, the library and the dashboard', async () => {
     const { belt, commit, node } = await json('--version');
     expect(`${belt}+${commit}`).toBe(VERSION);
-    expect(`v${node}`).toBe(await succeeds(`${NEWEST_NODE} --version`));
+    expect(node).toBe(process.versions.node);
 
     for (const folder of ['templates', 'examples'])
       await succeeds(`diff -r '${ROOT}/${folder}' ${installed}/${folder}`);
@@ -130,7 +130,7 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
   });
 
   test("offline, uses this computer's Node.js on a server where it starts", async () => {
-    const library = await succeeds(`ldd ${NEWEST_NODE} | grep -o '/[^ ]*libatomic[^ ]*'`);
+    const library = await succeeds(`ldd ${process.execPath} | grep -o '/[^ ]*libatomic[^ ]*'`);
     await succeeds(`docker cp -L ${library} ${user.container('mg0')}:/usr/lib/libatomic.so.1`);
 
     const [{ notes }] = await json('bootstrap mg0');

@@ -55,7 +55,7 @@ function writeNode(folder) {
 }
 
 const WRITERS = {
-  'node:24-alpine': writeNode,
+  'node:26-alpine': writeNode,
   'postgres:17': writePostgres,
   'nginx:1.28': (folder) => writeWebContext(folder, 'Welcome'),
 };

@@ -74,7 +74,7 @@ describe.skipIf(skipReason !== null)('the application tutorial', () => {
     }
 
     const inputFile = home('images.tar');
-    await site.run(`docker save -o ${inputFile} ${images['node:24-alpine']} ${images['postgres:17']}`);
+    await site.run(`docker save -o ${inputFile} ${images['node:26-alpine']} ${images['postgres:17']}`);
     await site.servers.run(at, 'docker load', { inputFile, timeoutMs: 600_000 });
   }
 

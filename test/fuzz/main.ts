@@ -16,7 +16,7 @@ import { parseTopology } from '../../src/planning/topology/parse.ts';
 import { parseDuration } from '../../src/workspace/duration.ts';
 import { backupOf } from '../input/backup.ts';
 import { declared, HEAD, project } from '../input/project.ts';
-import fc from '../property.ts';
+import * as fc from '../property.ts';
 
 const [seconds = 5, seed = 1] = process.argv.slice(2).map(Number);
 const HANG_MS = 5_000;
@@ -81,11 +81,12 @@ for (const [name, [sample, parser]] of Object.entries(PARSERS)) {
       if (!isBeltError(error)) throw error;
     }
   };
-  const limits = { numRuns: 1e6, skipAllAfterTimeLimit: seconds * 1_000, maxSkipsPerRun: 0, timeout: HANG_MS };
-  const result = await fc.check(fc.asyncProperty(mutated(sample), check), { seed, ...limits });
-  const hasFailed = result.counterexample !== null;
-  console.log(`${name}: ${result.numRuns} inputs, ${hasFailed ? 'FAILED' : 'ok'}`);
-  if (!hasFailed) continue;
-  console.log(JSON.stringify(result.counterexample[0]).slice(0, 500), result.errorInstance);
-  process.exitCode = 1;
+  const limits = { numRuns: 1e6, plugins: [fc.interruptAfterTimeLimit(seconds * 1_000), fc.timeout(HANG_MS)] };
+  try {
+    await fc.assert(fc.property(mutated(sample), check), { seed, ...limits });
+    console.log(`${name}: ok`);
+  } catch (error) {
+    console.log(`${name}: FAILED`, error.message.slice(0, 500), error.cause);
+    process.exitCode = 1;
+  }
 }

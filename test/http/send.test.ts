@@ -15,11 +15,11 @@ async function serve(handler) {
   return { server, url: `http://127.0.0.1:${server.address().port}` };
 }
 
-test.each(['20.19.0', process.versions.node])('the agents for Node.js %s use the proxy', async (version) => {
+test('the agents use the proxy', async () => {
   const seen = [];
   const proxy = await serve((request, reply) => reply.end(void seen.push(request.url)));
   proxy.server.on('connect', (request, socket) => socket.destroy(void seen.push(request.url)));
-  const { http, https } = proxyAgents('http://127.0.0.1:1', { ALL_PROXY: proxy.url }, {}, version);
+  const { http, https } = proxyAgents('http://127.0.0.1:1', { ALL_PROXY: proxy.url });
   (await once(get('http://127.0.0.1:1/a', { agent: http }), 'response'))[0].destroy();
   await once(getTls('https://127.0.0.1:1/a', { agent: https }), 'error');
   expect(seen).toEqual(['http://127.0.0.1:1/a', '127.0.0.1:1']);

@@ -6,7 +6,7 @@ import { readYaml, toData } from '../../src/input/yaml.ts';
 import { scaled, withoutGroups, formatDeclaration } from '../../src/config/cluster-file.ts';
 import { withoutTemplates } from '../../src/operations/remote/ansible-inventory.ts';
 import { createUi } from '../../src/cli/output/ui.ts';
-import fc from '../property.ts';
+import * as fc from '../property.ts';
 import { declared, HEAD } from './project.ts';
 
 const awkward = fc.constantFrom('010', '+49', '1.10', 'True', 'no', '12345678901234567890', '0x1F', '1e3', '"a # b"');
@@ -27,9 +27,9 @@ function groupText({ count, label, isFlow, inherits, gap, comment }, index) {
   return `  g${index}x:${body}`;
 }
 
-test('an edit leaves every other byte and every other resolved value unchanged', () => {
+test('an edit leaves every other byte and every other resolved value unchanged', async () => {
   const file = (parts) => `x-base: &base {count: 1,  size: 1gb}\n${HEAD}${parts.join('')}# end\n`;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(group, { minLength: 1, maxLength: 4 }), fc.nat(), (groups, pick) => {
       const index = pick % groups.length;
       const [name, parts] = [`g${index}x`, groups.map(groupText)];
@@ -45,12 +45,12 @@ test('an edit leaves every other byte and every other resolved value unchanged',
   );
 });
 
-test('merge keys resolve as in the yaml package', () => {
+test('merge keys resolve as in the yaml package', async () => {
   const map = fc.record({
     keys: fc.shuffledSubarray(['a', 'b', 'c', 'd', '<<']),
     sources: fc.array(fc.nat(), { minLength: 1, maxLength: 3 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(map, { maxLength: 4 }), (maps) => {
       const lines = maps.map(({ keys, sources }, index) => {
         const aliases = sources.map((source) => `*m${source % (index + 1)}`);
@@ -89,7 +89,7 @@ test('label text survives every output format', async () => {
   // belt refuses `$NAME` in a file, because it looks like a variable that would be filled in.
   const text = fc.oneof(awkward, special, fc.string()).filter((one) => !/\$\{?[A-Z_]/.test(one));
   await fc.assert(
-    fc.asyncProperty(text, async (l) => {
+    fc.property(text, async (l) => {
       const read = declared(
         `${HEAD}  web: ${stringify({ count: 1, size: '1gb', labels: { l } }, { collectionStyle: 'flow', lineWidth: 0 })}`,
       );

@@ -20,7 +20,7 @@ export interface InstallResult {
   readonly summary: string;
 }
 
-/** Compiles the quickstart to one file for Node.js 20 or later. Usage: `node FILE BELT`. */
+/** Compiles the quickstart to one file. Usage: `node FILE BELT`. */
 export function quickstartFile(folder: string): string {
   const file = path.join(folder, 'quickstart.mjs');
   const source = readFileSync(path.join(ROOT, 'scripts/quickstart.ts'), 'utf8');

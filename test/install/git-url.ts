@@ -1,6 +1,6 @@
 /** Runs the documented commands that install belt from git, in a fresh clone of the committed sources. */
 import assert from 'node:assert/strict';
-import { lstatSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { lstatSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
 import { checkNotices, type InstallResult, megabytesIn, ROOT, type InstallContext } from './context.ts';
@@ -35,8 +35,6 @@ function newUser({ folder, run }: InstallContext, npm: string) {
   };
 
   run(['npm', 'install', '--silent', '--no-audit', '--prefix', path.join(place, 'tools'), `npm@${npm}`], inherited);
-  // The newest npm does not support the oldest Node.js that belt does.
-  if (npm === 'latest') symlinkSync(process.execPath, path.join(tools, 'node'));
 
   const shell = (script: string, cwd = clone): string =>
     run(['sh', '-ec', `cd "$0"; ${script}`, cwd], env, false).trim();
@@ -54,7 +52,7 @@ export async function readme(site: InstallContext, npm: string): Promise<Install
   checkInstalled('belt', path.join(prefix, 'lib/node_modules/swarmbelt'));
 
   // Another step of CI runs the whole suite.
-  shell(`${documented('README.md', /npm ci && npm test/)} -- --built test/cli/own-node >&2`);
+  shell(`${documented('README.md', /npm ci && npm test/)} -- --built test/cli/user-text >&2`);
   return { megabytes: megabytesIn(prefix), summary: `the README's install and test commands, with npm ${version}` };
 }
 

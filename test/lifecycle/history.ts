@@ -181,7 +181,7 @@ export async function shrink(history, stillFails) {
     const candidate = { ...best, ...change };
     if (await stillFails(candidate)) best = candidate;
   };
-  for (let before = null; before !== best; ) {
+  for (let before = null; before !== best;) {
     before = best;
     if (best.managers > 1 && best.regions === undefined) await attempt({ managers: 1 });
     if (best.isHarsh) await attempt({ isHarsh: false });

@@ -26,7 +26,7 @@ async function runScript(simulation, server, token) {
 
   server.hasKey = true;
   answer = await call(simulation, server, token, '/join', 120);
-  for (const end = clock.now + JOIN_MS; answer.startsWith('joining') && clock.now < end; ) {
+  for (const end = clock.now + JOIN_MS; answer.startsWith('joining') && clock.now < end;) {
     await clock.sleep(2_000);
     answer = await call(simulation, server, token, '/status', 120);
   }
@@ -74,7 +74,7 @@ async function useInvitation(simulation, { age, isMistyped }) {
 /** Resolves with the machine's row once the controller has finished with it. */
 async function approve(simulation, name) {
   await simulation.step({ belt: `swarm invite --approve ${name}`, exit: 0 });
-  for (const end = clock.now + JOIN_MS; clock.now < end; ) {
+  for (const end = clock.now + JOIN_MS; clock.now < end;) {
     await clock.sleep(30_000);
     await endFaults(simulation);
     const { stdout } = await simulation.step({ belt: 'swarm invitations --json', exit: 0 });

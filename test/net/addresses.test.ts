@@ -16,7 +16,7 @@ import {
   overlaps,
   parseCidr,
 } from '../../src/net/cidr.ts';
-import fc from '../property.ts';
+import * as fc from '../property.ts';
 
 describe('addresses', () => {
   test.each([
@@ -55,8 +55,8 @@ describe('addresses', () => {
     expect(parseAddress(text)).toBeNull();
   });
 
-  test('formatting and parsing round-trips every address', () => {
-    fc.assert(
+  test('formatting and parsing round-trips every address', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(4 as const, 6 as const),
         fc.bigInt({ min: 0n, max: (1n << 128n) - 1n }),

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import fc from '../property.ts';
+import * as fc from '../property.ts';
 import { chooseMeshSubnet, meshAddressAt, meshNumberOf } from '../../src/net/mesh-subnet.ts';
 import { contains, requireCidr, overlaps } from '../../src/net/cidr.ts';
 
-test('derives the subnet from the cluster ID and avoids well-known ranges', () => {
+test('derives the subnet from the cluster ID and avoids well-known ranges', async () => {
   const seen = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uuid(), (id) => {
       const subnet = chooseMeshSubnet(id, ['10.0.0.0/8', '172.31.0.0/16']);
       expect(subnet).toBe(chooseMeshSubnet(id, []));
@@ -18,9 +18,9 @@ test('derives the subnet from the cluster ID and avoids well-known ranges', () =
   expect(seen.size).toBeGreaterThan(55);
 });
 
-test('falls back to an unrouted part of 10.0.0.0/8 if another VPN is present', () => {
+test('falls back to an unrouted part of 10.0.0.0/8 if another VPN is present', async () => {
   const tailscale = '100.101.102.103/32';
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uuid(), fc.array(fc.integer({ min: 0, max: 255 }), { maxLength: 40 }), (id, parts) => {
       const taken = parts.map((part) => `10.${part}.0.0/16`);
       const block = requireCidr(chooseMeshSubnet(id, [tailscale, ...taken]) ?? '');

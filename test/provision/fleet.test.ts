@@ -1,5 +1,5 @@
 /** The order in which machines are shown. */
-import fc from '../property.ts';
+import * as fc from '../property.ts';
 import { describe, expect, test } from 'vitest';
 
 import { compareNames } from '../../src/range/compare-names.ts';
@@ -13,10 +13,10 @@ describe('compareNames', () => {
     ).toEqual(['dc1-n9', 'dc1-n10', 'dc2-n1', 'mg0', 'node', 'node-1', 'node1', 'node02', 'node2', 'node10']);
   });
 
-  test('is the order of a numeric collator for everything a name may be', () => {
+  test('is the order of a numeric collator for everything a name may be', async () => {
     const collator = new Intl.Collator('en', { numeric: true });
     const name = fc.stringMatching(/^[a-c0-3]([a-c0-3-]{0,8}[a-c0-3])?$/);
-    fc.assert(
+    await fc.assert(
       fc.property(name, name, (a, b) => {
         const wanted = collator.compare(a, b) || (a < b ? -1 : a > b ? 1 : 0);
         expect(Math.sign(compareNames(a, b))).toBe(Math.sign(wanted));

@@ -1,5 +1,5 @@
 /** Ranges to names. */
-import fc from '../property.ts';
+import * as fc from '../property.ts';
 import { describe, expect, test } from 'vitest';
 import { isBeltError } from '../../src/errors.ts';
 import { compressNames } from '../../src/range/compress.ts';
@@ -113,20 +113,20 @@ const range = fc
 const ranges = fc.array(range, { minLength: 1, maxLength: 3 }).map((list) => list.join(','));
 
 describe('properties', () => {
-  test('expands as the plain second implementation does', () => {
-    fc.assert(
+  test('expands as the plain second implementation does', async () => {
+    await fc.assert(
       fc.property(ranges, (text) => void expect(expandRange(text)).toEqual(plainExpand(text))),
       { numRuns: 500 },
     );
   });
 
-  test('compresses to what expands to the same names', () => {
+  test('compresses to what expands to the same names', async () => {
     const same = (text: string): void => {
       const names = expandRange(text);
       const compressed = compressNames(names);
       expect(new Set(expandRange(compressed))).toEqual(new Set(names));
       expect(plainExpand(compressed)).toHaveLength(names.length);
     };
-    fc.assert(fc.property(ranges, same), { numRuns: 500 });
+    await fc.assert(fc.property(ranges, same), { numRuns: 500 });
   });
 });

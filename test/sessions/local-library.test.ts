@@ -1,11 +1,11 @@
 /** The library against real agents. The tests share one swarm and run in order. */
 import { execFile } from 'node:child_process';
-import { EventEmitter, getMaxListeners, setMaxListeners } from 'node:events';
+import { EventEmitter } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, expect, test, vi } from 'vitest';
 
 import * as belt from '../../src/library.ts';
 import { CrashSite } from '../crash/crash.ts';
@@ -54,31 +54,13 @@ test('reports the status and the nodes', async () => {
   expect(await worker()).toMatchObject({ role: 'worker', status: 'ready', labels: { tier: 'web' } });
 });
 
-test('prints no warning about listeners with the limits of Node.js 20', async () => {
-  // Later versions of Node.js give signals no limit.
-  const limited = (signal) => {
-    setMaxListeners(10, signal);
-    return signal;
-  };
-  const any = AbortSignal.any.bind(AbortSignal);
-  using _any = vi.spyOn(AbortSignal, 'any').mockImplementation((signals) => limited(any(signals)));
+test('prints no warning about listeners', async () => {
   using warn = vi.spyOn(process, 'emitWarning');
-  vi.stubGlobal(
-    'AbortController',
-    class extends AbortController {
-      constructor() {
-        super();
-        limited(this.signal);
-      }
-    },
-  );
-  onTestFinished(() => vi.unstubAllGlobals());
-
   const { signal } = new AbortController();
   await Promise.all(Array.from({ length: 11 }, () => belt.swarmStatus({ ...place, signal })));
 
   expect(warn.mock.calls).toEqual([]);
-  expect([getMaxListeners(signal), EventEmitter.defaultMaxListeners]).toEqual([10, 10]);
+  expect(EventEmitter.defaultMaxListeners).toBe(10);
 });
 
 test('previews a join, which joins nothing', async () => {

@@ -1,4 +1,4 @@
-import fc from '../property.ts';
+import * as fc from '../property.ts';
 import { describe, expect, test } from 'vitest';
 import { checkLinearizable, type Call, type Outcome } from './linearizability.ts';
 
@@ -76,7 +76,7 @@ function explains(calls: readonly Call[]): boolean {
   return search([], must, may);
 }
 
-test('agrees with brute force on small histories', () => {
+test('agrees with brute force on small histories', async () => {
   const call = fc.record({
     isRead: fc.boolean(),
     began: fc.integer({ min: 0, max: 12 }),
@@ -85,7 +85,7 @@ test('agrees with brute force on small histories', () => {
     values: fc.subarray([1, 2, 3, 4], { maxLength: 4 }),
     swap: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call, { minLength: 1, maxLength: 6 }), (drawn) => {
       let value = 0;
       // Times are made distinct, so that "before" is never in doubt; a last read makes lost appends visible.

@@ -98,7 +98,7 @@ export class RestoreLease implements AsyncDisposable {
     this.#ws.tell('another_operator', `${describe(first[0])}. Checking whether that restore is still running.`);
 
     const seen = new Set(first.map(({ text }) => text));
-    for (const began = monotonicMs(); monotonicMs() - began < RESTORE_LEASE.expiryMs; ) {
+    for (const began = monotonicMs(); monotonicMs() - began < RESTORE_LEASE.expiryMs;) {
       await realPace.sleep(POLL_MS, this.#ws.signal);
       const others = await this.#others(destination);
       const running = others.find(({ text }) => !seen.has(text));

@@ -64,7 +64,7 @@ export async function converge(
   await using progress = new WaitProgress(ws);
   let settledAt = 0;
   let cloudsAnsweredAt = Number.NEGATIVE_INFINITY;
-  for (let staleRounds = 0; ; ) {
+  for (let staleRounds = 0; ;) {
     ws.signal.throwIfAborted();
     const settlingMs = Math.max(0, settledAt - performance.now());
     const rules: RoundPolicy = {

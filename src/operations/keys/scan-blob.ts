@@ -35,7 +35,6 @@ function decompressed(head: Buffer, content: Chunks): Chunks {
   const magic = head.toString('hex', 0, 3);
   if (magic !== '1f8b08' && magic !== '28b52f') return content;
   const create = magic === '1f8b08' ? zlib.createGunzip : zlib.createZstdDecompress;
-  if (create === undefined) throw new Error('a layer uses zstd, which requires Node.js 22.15 or newer');
   // An error of `content` reaches the reader through the destroyed stream.
   return pipeline(Readable.from(content), create({ chunkSize: 1 << 18 }), () => undefined);
 }

@@ -5,7 +5,6 @@
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import { type BootstrapOrder, executeBootstrap } from '../../bootstrap/bootstrap-machines.ts';
 import { Seeds } from '../../bootstrap/seeds.ts';
-import { allowManyListeners } from '../../concurrency/shared-signal.ts';
 import { asBeltError, BeltError, type Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { Report } from '../../machines/progress.ts';
@@ -75,7 +74,7 @@ export class NodePipeline implements AsyncDisposable {
   report: Report;
 
   constructor(access: SwarmAccess, report: Report = () => undefined) {
-    this.#access = { ...access, signal: allowManyListeners(AbortSignal.any([access.signal, this.#stop.signal])) };
+    this.#access = { ...access, signal: AbortSignal.any([access.signal, this.#stop.signal]) };
     this.report = report;
   }
 

@@ -259,7 +259,7 @@ class Rollout {
   async #replace(node: string, name: string): Promise<void> {
     const { deadline, by } = this.#limits;
     this.#progress(`replacing the task on ${name}`);
-    for (let touchedAt = -Infinity, seenAt = performance.now(); performance.now() < deadline[by]; ) {
+    for (let touchedAt = -Infinity, seenAt = performance.now(); performance.now() < deadline[by];) {
       const observed = await this.#observe();
       await this.#checkFailures(name, observed);
       const progress = observed.nodes.get(node);

@@ -53,7 +53,7 @@ export async function followContainers(
     }
   };
 
-  for (let containers = initial; ; ) {
+  for (let containers = initial; ;) {
     for (const container of containers.toReversed()) {
       if (ended.has(container.task.ID) || following.has(container.task.ID)) continue;
       if (following.size < FOLLOWED_MAX) void follow(container);

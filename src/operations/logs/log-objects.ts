@@ -149,7 +149,7 @@ function wordFinder(json: Buffer, words: readonly string[]): (start: number) => 
 function* parseLines(json: Buffer, words: readonly string[]): Iterable<LogLine[]> {
   const find = wordFinder(json, words);
   let batch: LogLine[] = [];
-  for (let start = 0; start < json.length; ) {
+  for (let start = 0; start < json.length;) {
     const found = find(start);
     if (found < 0) break;
 

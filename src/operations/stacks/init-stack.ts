@@ -87,7 +87,7 @@ async function copyRuntime(folder: string): Promise<void> {
   const { program } = await findRuntime(machine());
   // A computer without glibc does not have the libraries of the pinned runtime.
   const { failure } = await tryProgram(program, ['--version'], { timeoutMs: 60_000 });
-  const node = failure === null ? program : await hostRuntime();
+  const node = failure === null ? program : hostRuntime();
 
   const stdout = await programOutput('ldd', [node], { timeoutMs: 60_000 }).catch((cause: unknown) => {
     throw new BeltError('failed', 'The hello template requires a Linux computer with ldd', { cause });
@@ -102,5 +102,5 @@ async function copyRuntime(folder: string): Promise<void> {
 /** The Node.js of a Mac does not run in a container, so the image starts from the official one. */
 function useBaseImage(dockerfile: string): void {
   const [, rest] = readFileSync(dockerfile, 'utf8').split('COPY runtime/ /\n');
-  writeFileSync(dockerfile, `FROM node:24-slim\nRUN ln -s /usr/local/bin/node /node\n${rest}`);
+  writeFileSync(dockerfile, `FROM node:26-slim\nRUN ln -s /usr/local/bin/node /node\n${rest}`);
 }

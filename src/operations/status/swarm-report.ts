@@ -155,7 +155,7 @@ export async function watchSwarm(
 ): Promise<never> {
   // Each poll connects again, and so notices at once that a manager is gone.
   const unlinked = ws.with({ link: undefined });
-  for (let last = summarizeSwarm(initial); ; ) {
+  for (let last = summarizeSwarm(initial); ;) {
     await sleep(POLL_MS, undefined, { signal: ws.signal });
     const now = await withStatus(unlinked, (look) => look().then(readSummary)).then(
       summarizeSwarm,

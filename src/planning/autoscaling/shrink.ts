@@ -46,7 +46,7 @@ export function spareNodes(pool: Pool, nodes: Packing, kept: ReadonlySet<string>
   // Each region has its own load balancer, which requires a member.
   const min = Number(policy.min >= group.regions.length);
   const spare: string[] = [];
-  for (let misses = 0; spare.length < max && misses < MISSES_MAX; ) {
+  for (let misses = 0; spare.length < max && misses < MISSES_MAX;) {
     const [region] = regions
       .filter(({ queue, size }) => queue.length > 0 && size > min)
       .sort((a, b) => b.size - a.size);

@@ -103,7 +103,7 @@ export const marksOf = ({ name, node }: Pick<DataMoment, 'name' | 'node'>, histo
 /** The marks that the present data descends from, beginning with the last one. */
 function lineOf(marks: DataHistory): RestoreMark[] {
   const line: RestoreMark[] = [];
-  for (let mark = marks[0]; mark !== undefined; ) {
+  for (let mark = marks[0]; mark !== undefined;) {
     line.push(mark);
 
     const { at, from, stamp } = mark;

@@ -56,7 +56,7 @@ const LINE_MAX = 2048;
 
 function parseLabels(text: string): Labels | null {
   const entries: [string, string][] = [];
-  for (LABEL.lastIndex = 0; LABEL.lastIndex < text.length; ) {
+  for (LABEL.lastIndex = 0; LABEL.lastIndex < text.length;) {
     const [, name, value = ''] = LABEL.exec(text) ?? [];
     if (name === undefined) return null;
     // Control characters could reach a terminal.

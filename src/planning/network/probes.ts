@@ -137,13 +137,7 @@ export interface PacketCounts {
 }
 
 export type ClosedBy =
-  | 'no listener'
-  | 'host firewall'
-  | 'cloud rule'
-  | 'no route'
-  | 'packet size'
-  | 'mesh'
-  | 'not known';
+  'no listener' | 'host firewall' | 'cloud rule' | 'no route' | 'packet size' | 'mesh' | 'not known';
 
 export interface Verdict {
   readonly open: boolean;

@@ -31,7 +31,7 @@ export function planWaves(file: StackFile, active: readonly string[], migrateFir
     ...(migrateFirst && !early.has(name) ? migrations.map((job): [string, Need] => [job, 'completed']) : []),
   ];
   const waves: Wave[] = [];
-  for (let left = active; left.length > 0; ) {
+  for (let left = active; left.length > 0;) {
     const ready = left.filter((name) => needsOf(name).every(([other]) => !left.includes(other)));
     // Compose rejects cycles, so only an edited release record can have one.
     if (ready.length === 0) return [...waves, { needs: new Map(), services: left }];

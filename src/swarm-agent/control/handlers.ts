@@ -15,8 +15,7 @@ import type { LeaderContext, OnLeader } from './route.ts';
 
 /** The cluster plane's calls and `join`. Excludes `forward`, which only carries other calls. */
 export type LeaderCall =
-  | Exclude<{ [N in CallName]: (typeof CALLS)[N]['plane'] extends 'cluster' ? N : never }[CallName], 'forward'>
-  | 'join';
+  Exclude<{ [N in CallName]: (typeof CALLS)[N]['plane'] extends 'cluster' ? N : never }[CallName], 'forward'> | 'join';
 
 export interface ClusterHandlersOptions {
   readonly onLeader: OnLeader;

@@ -301,7 +301,7 @@ export class EngineAttachment {
   async leave(): Promise<void> {
     const { engine, clock, log } = this.#options;
     await this.unfollow();
-    for (const deadline = clock.monotonic() + LEAVE_MS; engine.kind === 'docker'; ) {
+    for (const deadline = clock.monotonic() + LEAVE_MS; engine.kind === 'docker';) {
       try {
         await this.#keepManagerState();
         await engine.leave({ force: true }, AbortSignal.timeout(LEAVE_MS));

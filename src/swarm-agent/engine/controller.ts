@@ -275,7 +275,7 @@ export class EngineController {
     options: { readonly force: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
     const { engine, clock } = this.#options;
-    for (let asked = false; ; ) {
+    for (let asked = false; ;) {
       const list = await engine.nodes(within(CALL_MS, options.signal)).catch((error: unknown) => {
         if (options.force) return null;
         throw error;

@@ -104,7 +104,7 @@ export function readRecord(bytes: Buffer, offset: number): LogRecord | null {
   if (end + END_BYTES > bytes.length || bytes.readUInt32LE(end) !== END_MARK) return null;
   if (crc32(bytes.subarray(offset + HEADER_BYTES, end)) !== bytes.readUInt32LE(offset + 20)) return null;
   const items: LogItem[] = [];
-  for (let at = offset + HEADER_BYTES; at < end; ) at = readItem(bytes, at, items);
+  for (let at = offset + HEADER_BYTES; at < end;) at = readItem(bytes, at, items);
   return { sequence: readU64(bytes, offset + 8), items, bytes: aligned(end + END_BYTES) - offset };
 }
 
@@ -174,7 +174,7 @@ export function tornOrRotten(bytes: Buffer, offset: number): 'torn' | 'rotten' {
 
 /** Whether one of the sectors, as far as it lies between `start` and `end`, is all zeros. */
 function hasEmptySector(bytes: Buffer, start: number, end: number): boolean {
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const next = Math.min(end, at - (at % SECTOR_BYTES) + SECTOR_BYTES);
     if (endOfData(bytes.subarray(0, next), at) === at) return true;
     at = next;

@@ -89,7 +89,7 @@ export class DataService {
   async #repeat(intervalMs: number, signal: AbortSignal, task: () => Promise<boolean>): Promise<void> {
     const { clock, log } = this.#agent.ports;
     let lastError = '';
-    for (let waitMs = 1_000; ; ) {
+    for (let waitMs = 1_000; ;) {
       await pause(clock, waitMs, signal);
       if (signal.aborted) return;
       try {

@@ -11,13 +11,7 @@ import { probeAll, unreached } from '../transport/probe.ts';
 import { interfaceMtu } from '../transport/packet-size.ts';
 
 type NetworkCall =
-  | 'node.reach'
-  | 'node.network'
-  | 'node.rekey'
-  | 'node.try'
-  | 'node.watch'
-  | 'node.watched'
-  | 'node.endpoints';
+  'node.reach' | 'node.network' | 'node.rekey' | 'node.try' | 'node.watch' | 'node.watched' | 'node.endpoints';
 
 /** The maximum duration of a packet count in ms, in case the command that started the count has died. */
 const WATCH_MS = 60_000;

@@ -125,7 +125,7 @@ export class WorkerSession {
   /** Dials until there is a connection in place of `old`, or that has ended by itself. */
   async #replace(manager: ManagerAddress, old: CallClient | null, signal: AbortSignal): Promise<void> {
     const { clock, onState, random } = this.#options;
-    for (let failures = 0; this.#client === old && !signal.aborted; ) {
+    for (let failures = 0; this.#client === old && !signal.aborted;) {
       try {
         const client = await this.#dial(manager, signal);
         if (signal.aborted || this.#client !== old) return client.close();

@@ -135,7 +135,7 @@ export class Lease {
 
   async #renew(): Promise<void> {
     const { signal } = this.#ended;
-    for (let request = requestId(); ; ) {
+    for (let request = requestId(); ;) {
       await this.#pace.sleep(LEASE.renewMs, signal).catch(() => undefined);
       if (signal.aborted) return;
       const sentAt = this.#pace.now();
@@ -168,7 +168,7 @@ export async function acquireLease(swarm: RecordClient, options: LeaseOptions): 
   const throwIfHeld = (cause: unknown): never => {
     throw holder === null || signal.aborted ? cause : new BeltError('locked', inUse(holder), { hint, cause });
   };
-  for (let lost = 0; lost < RACES_MAX; ) {
+  for (let lost = 0; lost < RACES_MAX;) {
     const stored = await record.read(swarm).catch(throwIfHeld);
     const { value: held, revision } = stored;
     const now = pace.now();

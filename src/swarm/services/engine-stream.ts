@@ -99,7 +99,7 @@ export function frameSplitter(isTerminal: boolean): (received: Buffer) => Frame[
 
   return (received) => {
     const pieces: Frame[] = [];
-    for (let at = 0; at < received.length; ) {
+    for (let at = 0; at < received.length;) {
       const part = received.subarray(at, at + (frame.left > 0 ? frame.left : HEADER_BYTES - header.length));
       at += part.length;
       if (frame.left > 0) {

@@ -1,7 +1,6 @@
 /** Finds out cheaply whether a folder has already merged the cluster's shared records. */
 import { crc32 } from 'node:zlib';
 
-import { allowManyListeners } from '../../concurrency/shared-signal.ts';
 import { factsOf } from '../../certs/identity.ts';
 import { realPace } from '../../concurrency/clock.ts';
 import { BeltError, failureIn, isBeltError } from '../../errors.ts';
@@ -57,7 +56,7 @@ export async function probeSharedVersion(ws: WorkspaceView, wait: ManagerWait): 
   const cache = agentCacheIn(files.folder);
   const routes = await routesOf(ws);
   const answered = new AbortController();
-  const signal = allowManyListeners(AbortSignal.any([ws.signal, answered.signal]));
+  const signal = AbortSignal.any([ws.signal, answered.signal]);
   const createClient = ws.ports.agents?.createClient ?? createAgentClient;
   const client = createClient(readCredentials(files, state.cluster.id), {
     route: routes.toAgents(state),

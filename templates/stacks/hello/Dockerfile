@@ -1,5 +1,5 @@
 # belt stack init copied Node.js and its libraries to runtime/, so this build pulls nothing.
-# A real application would start with a line such as: FROM node:24-slim
+# A real application would start with a line such as: FROM node:26-slim
 FROM scratch
 COPY runtime/ /
 COPY server.mjs health.mjs /

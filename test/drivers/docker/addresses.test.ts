@@ -1,4 +1,4 @@
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 
 import {
@@ -14,8 +14,8 @@ import { slicesOf } from '../../e2e/partition.ts';
 const network = parseSubnet('198.18.16.0/20');
 
 describe('addresses', () => {
-  test('numbers and addresses are each other’s reverse', () => {
-    fc.assert(
+  test('numbers and addresses are each other’s reverse', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 2 ** 32 - 1 }),
         (number) => addressToNumber(numberToAddress(number)) === number,
@@ -72,9 +72,9 @@ describe('allocate', () => {
     ).toEqual(['198.18.17.0/24', '198.18.18.0/24']);
   });
 
-  test('whatever is asked for: no address twice, no slice with two regions, never past the network', () => {
+  test('whatever is asked for: no address twice, no slice with two regions, never past the network', async () => {
     const regions = fc.array(fc.constantFrom('a', 'b', 'c', 'd'), { maxLength: 400 });
-    fc.assert(
+    await fc.assert(
       fc.property(regions, regions, (first, second) => {
         const before = allocate(network, [], first).map((address, index) => ({ region: first[index] ?? '', address }));
         const all = [

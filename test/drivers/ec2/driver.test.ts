@@ -1,4 +1,4 @@
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { createHash } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { overflows } from '../../../src/planning/network/limits.ts';
@@ -84,7 +84,7 @@ describe('batches', () => {
     expect([encodeNames(names), decodeNames(text)]).toEqual([text, names]);
   });
 
-  test('reads back any names it writes, in a tag’s 256 characters', () => {
+  test('reads back any names it writes, in a tag’s 256 characters', async () => {
     const name = fc
       .tuple(fc.constantFrom('n', 'node', 'mg', 'a-b'), fc.nat(300), fc.nat(4))
       .map(([prefix, n, width]) => prefix + String(n).padStart(width, '0'));
@@ -94,7 +94,7 @@ describe('batches', () => {
         expect(encodeNames(batch.names).length).toBeLessThanOrEqual(256);
       }
     };
-    fc.assert(fc.property(fc.uniqueArray(name, { minLength: 1, maxLength: 120 }), check), { numRuns: 300 });
+    await fc.assert(fc.property(fc.uniqueArray(name, { minLength: 1, maxLength: 120 }), check), { numRuns: 300 });
   });
 
   test('asks with the same token for the same machines, with another for any others', () => {

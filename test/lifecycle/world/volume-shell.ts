@@ -103,7 +103,7 @@ export class VolumeShell {
   }
 
   async await_idle(volume, seconds) {
-    for (const end = clock.now + seconds * 1000; this.#isBusy(volume) && clock.now < end; ) await clock.sleep(500);
+    for (const end = clock.now + seconds * 1000; this.#isBusy(volume) && clock.now < end;) await clock.sleep(500);
     this.#requireIdle(volume);
   }
 

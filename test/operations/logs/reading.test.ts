@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
@@ -89,7 +89,7 @@ test('merges overlapping parts in order, with each line once', async () => {
     maxLength: 25,
     size: 'max',
   });
-  const property = fc.asyncProperty(shapes, async (given) => {
+  const property = fc.property(shapes, async (given) => {
     const parts = given.map((shape) => part(...shape));
     const expected = [...new Set(parts.flatMap(({ lines }) => lines.map(keyOf)))].sort();
     expect((await merged(parts)).lines.map(keyOf).join()).toBe(expected.join());

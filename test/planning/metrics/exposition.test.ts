@@ -1,4 +1,4 @@
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { expect, test } from 'vitest';
 
 import {
@@ -23,8 +23,8 @@ test('missing values and empty labels are left out', () => {
   );
 });
 
-test('any printable label value survives formatting and parsing', () => {
-  fc.assert(
+test('any printable label value survives formatting and parsing', async () => {
+  await fc.assert(
     fc.property(fc.string({ minLength: 1 }), fc.nat(), (text, value) => {
       const metrics = [gauge('up', 'Up.', [[{ a: text, b: `${text}",c="` }, value]])];
       expect(parseMetrics(formatMetrics(metrics))).toEqual(metrics);

@@ -11,7 +11,7 @@ import { formSteps, joinSteps } from '../../../src/planning/swarm/join-steps.ts'
 import type { SeenManager, Survey } from '../../../src/planning/swarm/survey.ts';
 import { judgeLoss } from '../../../src/planning/topology/quorum.ts';
 import { parseTopology } from '../../../src/planning/topology/parse.ts';
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 
 const NAMES = ['m0', 'm1', 'm2', 'm3', 'm4'];
 const member = (name: string): SeenManager => ({
@@ -98,14 +98,14 @@ describe('plans', () => {
     expect(problemsOf(lost, steps)).toEqual([]);
   });
 
-  test('every permitted leave is ordered to keep quorum', () => {
+  test('every permitted leave is ordered to keep quorum', async () => {
     const swarms = fc.record({
       voters: fc.subarray(NAMES, { minLength: 1 }),
       up: fc.subarray(NAMES),
       losing: fc.subarray([...NAMES, 'w0', 'w1'], { minLength: 1 }),
       leads: fc.nat(4),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(swarms, ({ voters, up, losing, leads: leaderIndex }) => {
         const reachable = voters.filter((name) => up.includes(name));
         fc.pre(judgeLoss({ act: 'leave', voters, reachable, losing }).allowed);

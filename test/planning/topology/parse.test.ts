@@ -1,5 +1,5 @@
 /** Topology notation. */
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 import { formatTopology, parseTopology } from '../../../src/planning/topology/parse.ts';
 import { caught } from '../../thrown.ts';
@@ -56,8 +56,8 @@ describe('parseTopology', () => {
     expect(error.next).toBeTruthy();
   });
 
-  test('formatting and parsing round-trips', () => {
-    fc.assert(
+  test('formatting and parsing round-trips', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 2, maxLength: 8 }), (layout) => {
         expect(parseTopology(formatTopology({ managers: sum(layout), layout }))).toEqual({
           managers: sum(layout),

@@ -1,5 +1,5 @@
 /** Assigns managers to datacenters. */
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 import { parseTopology } from '../../../src/planning/topology/parse.ts';
 import { assignManagers, dealOut } from '../../../src/planning/topology/placement.ts';
@@ -58,12 +58,12 @@ describe('assignManagers', () => {
     expect([error.code, error.message, error.next]).toEqual(['does_not_fit', message, next]);
   });
 
-  test('matches an exhaustive search, uses each machine once, and suggests only topologies that fit', () => {
+  test('matches an exhaustive search, uses each machine once, and suggests only topologies that fit', async () => {
     const permutations = (items: readonly string[]): string[][] =>
       items.length === 0
         ? [[]]
         : items.flatMap((item, index) => permutations(items.toSpliced(index, 1)).map((rest) => [item, ...rest]));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 1, maxLength: 4 }),
         fc.array(fc.constantFrom('a', 'b', 'c', 'd', 'e'), { minLength: 1, maxLength: 10 }),

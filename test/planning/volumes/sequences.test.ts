@@ -1,5 +1,5 @@
 /** Without --force, no sequence of commands and failures destroys the only copy of data or restarts a task without it. */
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { expect, test } from 'vitest';
 
 import { ClusterModel, currentGuard, SERVICES, taskBasedGuard, WORKERS } from './cluster-model.ts';
@@ -51,7 +51,7 @@ const RUNS = { seed: 41, numRuns: 1_500 };
 
 test('the guard keeps all data, and still lets machines without data go', async () => {
   let destroyed = 0;
-  const property = fc.asyncProperty(sequences, async (commands) => {
+  const property = fc.property(sequences, async (commands) => {
     const cluster = await runSequence(currentGuard, commands);
     destroyed += cluster.destroyed;
     expect(cluster.faults).toEqual([]);
@@ -63,12 +63,12 @@ test('the guard keeps all data, and still lets machines without data go', async 
 test.each(['was destroyed with the data of db', 'was destroyed with the data of files', 'a restart moved db'])(
   'a guard that infers data from running tasks fails: %s',
   async (fault) => {
-    const property = fc.asyncProperty(sequences, async (commands) =>
+    const property = fc.property(sequences, async (commands) =>
       (await runSequence(taskBasedGuard, commands)).faults.every((one) => !one.includes(fault)),
     );
-    const { failed, errorInstance } = await fc.check(property, RUNS);
-    expect(failed).toBe(true);
-    expect(String(errorInstance)).toMatch(/returning false/);
+    await expect(fc.assert(property, RUNS)).rejects.toMatchObject({
+      cause: { message: expect.stringMatching(/returning false/) },
+    });
   },
 );
 

@@ -1,4 +1,4 @@
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 
 import type { EngineNode } from '../../../src/swarm-agent/engine/engine.ts';
@@ -531,8 +531,8 @@ describe('over time', () => {
     maxLength: names.length,
   });
 
-  test('whatever belt wants, and whatever is then changed on either side, both sides end up the same', () => {
-    fc.assert(
+  test('whatever belt wants, and whatever is then changed on either side, both sides end up the same', async () => {
+    await fc.assert(
       fc.property(
         wishes,
         wishes,

@@ -1,4 +1,4 @@
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 import { isBeltError, type BeltError } from '../../../src/errors.ts';
 import { DiskLog, type OpenedLog } from '../../../src/swarm-agent/log/raft-log.ts';
@@ -205,9 +205,9 @@ describe('damage', () => {
     expect(damage(() => open(renamed)).message).toContain('invalid header');
   });
 
-  test('any flipped bit in what was written is refused or changes nothing that was acknowledged', () => {
+  test('any flipped bit in what was written is refused or changes nothing that was acknowledged', async () => {
     const whole = shape(open(written()).entries);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 }), fc.integer({ min: 0, max: SEGMENT - 1 }), (segment, offset) => {
         const disk = written();
         disk.rot(segmentName(segment + 1), offset);
@@ -271,7 +271,7 @@ describe('reading back and compaction', () => {
 });
 
 /** What the log is for: whatever was reported durable is there after any crash, and nothing that was never written. */
-test('a power cut at any moment loses nothing that was reported durable', () => {
+test('a power cut at any moment loses nothing that was reported durable', async () => {
   const write = fc.record({
     bytes: fc.integer({ min: 0, max: 1200 }),
     back: fc.integer({ min: 0, max: 3 }),
@@ -279,7 +279,7 @@ test('a power cut at any moment loses nothing that was reported durable', () => 
     count: fc.integer({ min: 1, max: 4 }),
     votes: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(write, { maxLength: 25 }),
       fc.array(fc.boolean(), { minLength: 40, maxLength: 40 }),

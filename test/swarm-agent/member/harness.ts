@@ -120,7 +120,7 @@ export class Group {
 
   /** Until nothing more happens without time passing. */
   async #drain(): Promise<void> {
-    for (let busy = true; busy; ) {
+    for (let busy = true; busy;) {
       busy = false;
       for (const act of this.#soon.splice(0)) {
         act();

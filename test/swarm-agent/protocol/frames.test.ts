@@ -1,4 +1,4 @@
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 import { FRAME_HEADER_BYTES, FrameDecoder, encodeFrame, type Frame } from '../../../src/swarm-agent/protocol/frames.ts';
 
@@ -18,12 +18,12 @@ function decode(bytes: Buffer, cuts: readonly number[], limit = 1_000): { type: 
 }
 
 describe('frames', () => {
-  test('come out as they went in, wherever the stream is cut', () => {
+  test('come out as they went in, wherever the stream is cut', async () => {
     const frame = fc.record({
       type: fc.integer({ min: 0, max: 255 }),
       payload: fc.string({ maxLength: 60 }).map((text) => Buffer.from(text).toString('latin1')),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(frame, { maxLength: 8 }),
         fc.array(fc.integer({ min: 0, max: 600 }), { maxLength: 40 }),

@@ -1,4 +1,4 @@
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { expect, test } from 'vitest';
 import { RaftLog } from '../../../src/swarm-agent/raft/log.ts';
 import type { Entry } from '../../../src/swarm-agent/raft/types.ts';
@@ -22,13 +22,13 @@ class PlainLog {
   }
 }
 
-test('agrees with a plain array under random appends, truncations, trims and resets', () => {
+test('agrees with a plain array under random appends, truncations, trims and resets', async () => {
   const step = fc.record({
     kind: fc.constantFrom('append', 'append', 'append', 'truncate', 'trim', 'reset'),
     size: fc.nat(20),
     newTerm: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const log = new RaftLog({ index: 0, term: 0 }, []);
       const plain = new PlainLog();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { COMMAND_LEVEL, command, type Change } from '../../../src/swarm-agent/store/commands.ts';
 import { decodeSnapshot, encodeSnapshot, stateHash } from '../../../src/swarm-agent/store/snapshot.ts';
 import { ReplicatedState } from '../../../src/swarm-agent/store/state.ts';
@@ -72,9 +72,9 @@ test('a restored cluster allocates after the highest assigned address', () => {
   expect(cluster.addresses).toEqual(['mg0 100.71.0.9', 'mg1 100.71.0.10']);
 });
 
-test('an address never changes its owner without mesh.keep, and snapshots preserve all mesh state', () => {
+test('an address never changes its owner without mesh.keep, and snapshots preserve all mesh state', async () => {
   const step = fc.record({ do: fc.constantFrom('add', 'remove', 'key', 'facts'), who: fc.integer({ min: 0, max: 5 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const cluster = new Cluster();
       const owners = new Map<string, string>();

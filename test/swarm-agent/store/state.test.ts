@@ -1,4 +1,4 @@
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 import {
   COMMAND_LEVEL,
@@ -333,8 +333,8 @@ const step = fc.record({
   ),
 });
 
-test('members that begin with a snapshot anywhere end as those that saw everything', () => {
-  fc.assert(
+test('members that begin with a snapshot anywhere end as those that saw everything', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), fc.nat(40), (steps, cut) => {
       const whole = started();
       let late: Writer | null = null;

@@ -1,4 +1,4 @@
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { expect, test } from 'vitest';
 import type { Message } from '../../../src/swarm-agent/raft/types.ts';
 import { FRAME_LIMITS, FrameDecoder, encodeFrame } from '../../../src/swarm-agent/protocol/frames.ts';
@@ -79,8 +79,8 @@ function decodeAll(bytes: Buffer): (Message | null)[] {
   return messages;
 }
 
-test('every message comes out as it went in, in order', () => {
-  fc.assert(
+test('every message comes out as it went in, in order', async () => {
+  await fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), (messages) => {
       expect(decodeAll(encodeMessages(messages))).toEqual(messages);
     }),
@@ -88,8 +88,8 @@ test('every message comes out as it went in, in order', () => {
   );
 });
 
-test('what stands behind the known fields, and types not known, are passed over: the other side may be of a newer release', () => {
-  fc.assert(
+test('what stands behind the known fields, and types not known, are passed over: the other side may be of a newer release', async () => {
+  await fc.assert(
     fc.property(
       message.filter(({ type }) => type !== 'snapshot'),
       data,
@@ -102,8 +102,8 @@ test('what stands behind the known fields, and types not known, are passed over:
   );
 });
 
-test('a payload cut short never becomes a message', () => {
-  fc.assert(
+test('a payload cut short never becomes a message', async () => {
+  await fc.assert(
     fc.property(message, fc.nat(), (one, at) => {
       const frame = encodeMessages([one]);
       const payload = frame.subarray(6, 6 + (at % (frame.length - 6)));

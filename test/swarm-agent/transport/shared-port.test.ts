@@ -35,6 +35,6 @@ test('accepts all connections and spreads them over the sockets', async () => {
   });
   await Promise.all(calls);
   expect([...accepted.values()].reduce((sum, count) => sum + count, 0)).toBe(100);
-  expect(accepted.size).toBeGreaterThan(Number(process.versions.node.split('.')[0]) >= 24 ? 4 : 0);
+  expect(accepted.size).toBeGreaterThan(4);
   await port.close();
 });

@@ -1,5 +1,5 @@
 /** Which manager a backup is copied from. */
-import fc from '../../property.ts';
+import * as fc from '../../property.ts';
 import { describe, expect, test } from 'vitest';
 
 import { canSpare, dockerManagers, type DockerManager, rankSources } from '../../../src/swarm/nodes/backup-source.ts';

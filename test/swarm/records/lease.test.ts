@@ -38,7 +38,7 @@ function cluster() {
       }),
   };
   const advance = async (ms: number): Promise<void> => {
-    for (const end = time.now + ms; time.now < end; ) {
+    for (const end = time.now + ms; time.now < end;) {
       time.now += 500;
       for (const one of time.sleeping.filter(({ at }) => at <= time.now)) {
         time.sleeping.splice(time.sleeping.indexOf(one), 1);
