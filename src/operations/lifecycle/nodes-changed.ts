@@ -1,6 +1,7 @@
 /** Lets the firewalls and the resource kinds catch up after nodes were added, replaced or removed. */
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import type { StateStore } from '../../state/store.ts';
+import { isOldAgent } from '../../swarm/client/agent-check.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { syncServicePorts, syncServicePortsWithLock } from '../../workspace/network/network-plan.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
@@ -72,9 +73,13 @@ export async function afterNodesChangedIfLed(ws: Workspace, removed: readonly st
     // A leader takes some seconds to notice that it has lost its quorum.
     const [failures, error] = await together(repairAll(ws, swarm), giveUp(ws, swarm, removed).catch(failureIn));
     if (error !== undefined) failures.push({ what: 'pending nodes', error });
+
+    // `belt rm` works below the minimum version. Such a leader rejects the calls of features that it cannot have.
+    const isRejected = ({ error }: Failure): boolean => error.code === 'bad_request';
+    const isOld = failures.some(isRejected) && (await isOldAgent(swarm, survey.leader));
     reportFailures(
       ws,
-      failures.filter((one) => one.error.code !== 'no_quorum'),
+      failures.filter((one) => one.error.code !== 'no_quorum' && !(isOld && isRejected(one))),
     );
   });
 }

@@ -46,6 +46,12 @@ async function askAgents(swarm: UncheckedSwarm, names: readonly string[]): Promi
   return outcomes.flatMap((one) => (one.ok ? { name: one.name, agentVersion: one.value.agentVersion } : []));
 }
 
+/** Whether the agent's version is below the minimum. Throws if it does not answer. */
+export async function isOldAgent(swarm: Pick<UncheckedSwarm, 'node'>, name: string): Promise<boolean> {
+  const { agentVersion } = await swarm.node(name, 'node.facts', {}, { timeoutMs: ANSWER_MS });
+  return !isSupported(agentVersion);
+}
+
 /** Shared by all steps of one command. */
 export class AgentCheck {
   readonly #options: AgentCheckOptions;
