@@ -40,6 +40,8 @@ const project = (name: string, options = {}) => ({
 /** BELT_TEST_TIERS selects among the tiers in `test/suites.ts`. Tests that require Docker Engine are in `test/e2e`. */
 export default defineConfig({
   test: {
+    // A shared server caches, for all projects, whether Node.js or Vitest loads a module.
+    sharedViteServer: false,
     projects: [
       project('shared', { ...NATIVE, isolate: false }),
       project('isolated', NATIVE),

@@ -33,7 +33,10 @@ class SynchronousBlob extends Blob {
 /** belt reads each small file and upload into a buffer of the largest allowed size. Collecting those is expensive. */
 function recycleLargeBuffers() {
   const { allocUnsafe } = Buffer;
-  const recycled = memoize(allocUnsafe, (size, slot) => size * 64 + slot);
+  const recycled = memoize(
+    (size) => allocUnsafe(size),
+    (size, slot) => size * 64 + slot,
+  );
   let turn = 0;
   Buffer.allocUnsafe = (size) => (size < 2 ** 20 ? allocUnsafe(size) : recycled(size, turn++ % 64));
 }
