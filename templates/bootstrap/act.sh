@@ -23,7 +23,8 @@ fresh() (
 put() {
   folder "${1%/*}"
   new=$1
-  if [ -e "$1" ] || [ -h "$1" ]; then new=$1.new && gone "$new"; fi
+  # A rerun compares only the content, so a file must not appear before it has its mode.
+  if [ -n "${3-}" ] || [ -e "$1" ] || [ -h "$1" ]; then new=$1.new && gone "$new"; fi
   set -C
   printf %s "$2" >"$new" || { rm -f "$new"; return 1; }
   set +C

@@ -181,7 +181,8 @@ test('apply retries a bootstrap that has failed at any step', async () => {
   expect(await belt('apply --yes')).toMatchObject({ exit: 0 });
 
   declare(workers.length);
-  expect(await belt('apply --yes')).toMatchObject({ exit: 0 });
+  const applied = await belt('apply --yes');
+  expect(applied.exit, applied.stderr).toBe(0);
   expect(failed.toSorted()).toEqual(workers);
   expect(await readyNodes()).toEqual(['mg0', ...workers]);
 }, 300_000);
