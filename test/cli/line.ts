@@ -1,4 +1,5 @@
 /** Runs command lines in this process, in a folder of their own, and keeps what they print. */
+import { EventEmitter } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -49,11 +50,12 @@ export function stage(cloud = new MemoryCloud()): Stage {
     showAfterMs: undefined,
     async belt(...words) {
       const result = { stdout: '', stderr: '' };
-      const to = (name: 'stdout' | 'stderr') => ({
-        ...(name === 'stderr' ? made.terminal : made.screen),
-        write: (text: string | Uint8Array) =>
-          void (result[name] += typeof text === 'string' ? text : Buffer.from(text).toString()),
-      });
+      const to = (name: 'stdout' | 'stderr') =>
+        Object.assign(new EventEmitter(), {
+          ...(name === 'stderr' ? made.terminal : made.screen),
+          write: (text: string | Uint8Array) =>
+            void (result[name] += typeof text === 'string' ? text : Buffer.from(text).toString()),
+        });
       const ports: Ports = {
         cwd: made.cwd,
         env: made.env,

@@ -34,10 +34,13 @@ const COMMANDS: readonly (readonly [line: string, done: string, partly: string])
   ['cluster rm default --yes', 'Removing machines: 3/3 (', 'Removing machines: 2/3, 1 failed ('],
 ];
 
-/** Splits terminal output into non-empty lines, treating each redraw as a line break. */
+/** Splits terminal output into non-empty lines, treating each redraw as a line break. Joins wrapped lines. */
 function lastLines(text: string): string[] {
   return (
     text
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
+      .replace(/\u001b\[\d+m/g, '')
+      .replace(/ *\n +/g, ' ')
       // biome-ignore lint/suspicious/noControlCharactersInRegex: matches control characters on purpose
       .replace(/\u001b\[[0-9;?]*[A-Za-z]/g, '\r')
       .split(/[\r\n]+/)

@@ -3,7 +3,7 @@
  * somewhere else.
  */
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -68,10 +68,11 @@ export class CrashSite {
   /** Runs a line of words without blanks in this process, which saves its start. `columns`: of a terminal; else a pipe. */
   async quick(line: string, env: NodeJS.ProcessEnv = {}, columns?: number): Promise<Omit<Ended, 'signal'>> {
     const said = { stdout: '', stderr: '' };
-    const into = (to: keyof typeof said) => ({
-      ...(columns === undefined ? {} : { isTTY: true, columns }),
-      write: (part: string | Uint8Array) => void (said[to] += String(part)),
-    });
+    const into = (to: keyof typeof said) =>
+      Object.assign(new EventEmitter(), {
+        ...(columns === undefined ? {} : { isTTY: true, columns }),
+        write: (part: string | Uint8Array) => void (said[to] += String(part)),
+      });
     const { signal } = new AbortController();
     const ports = { cwd: this.folder, env: { ...this.env, ...env }, now: Date.now, signal };
     const streams = { stdout: into('stdout'), stderr: into('stderr'), stdin: null };

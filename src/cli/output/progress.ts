@@ -31,8 +31,8 @@ const LINE_EVERY_MS = 5_000;
 const SAME_EVERY_MS = 60_000;
 /** Between two redraws on a terminal, milliseconds. */
 const REDRAW_EVERY_MS = 200;
-/** What the spinner and its blank take of a line, and the width where a terminal does not say its own. */
-const SPINNER_COLUMNS = 3;
+/** The columns of the spinner and listr2's margin, and the width of a terminal that reports none. */
+const SPINNER_COLUMNS = 4;
 const COLUMNS = 80;
 
 /** Formats progress as `Title: 12/100, 1 failed, note (1m03s)`. */
@@ -173,7 +173,12 @@ async function showLive<T>(
       registerSignalListeners: false,
       rendererOptions: { logger, showErrorMessage: false },
     });
-    await tasks.run().catch(() => undefined);
+    // Only the last spinner fails on purpose. Restarting after any other error would loop forever.
+    const isDrawn = await tasks.run().then(
+      () => true,
+      () => false,
+    );
+    if (!isDrawn) break;
   }
   return running;
 }
