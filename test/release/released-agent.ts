@@ -1,6 +1,6 @@
 /** Runs and builds earlier releases from git history, with today's `node_modules`. Requires a full clone. */
 import { execFile, execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -35,6 +35,8 @@ export function releasedAgent(folder: string): string {
 /** Builds `commit` below `folder` like an installed package, and returns its executable. */
 export async function releasedProgram(folder: string, commit: string): Promise<string> {
   const root = checkOut(folder, commit);
+  // Its type declarations are of no use here, and do not compile with today's libraries.
+  writeFileSync(path.join(root, 'scripts/build-types.ts'), 'export const buildTypes = async () => {};\n');
   await promisify(execFile)(process.execPath, ['scripts/build.ts'], { cwd: root });
 
   // bin/belt prefers the sources, which start more slowly.
