@@ -87,3 +87,19 @@ test('the last progress line shows the result', async () => {
   );
   expect(problems.flat()).toEqual([]);
 });
+
+test('a command finishes although its spinner cannot be drawn', async () => {
+  using cli = stage();
+  let attempts = 0;
+  const on = () => {
+    attempts += 1;
+    // The limit ends a spinner that restarts forever, which would also block the test's timeout.
+    if (attempts < 100) throw new Error('The terminal is gone');
+  };
+  cli.terminal = { isTTY: true, columns: 80, on };
+  cli.showAfterMs = 0;
+
+  expect(await cli.belt('create', '512mb', 'node[1:3]')).toMatchObject({ exit: 0 });
+  expect(attempts).toBeGreaterThan(0);
+  expect(attempts).toBeLessThan(100);
+});
