@@ -46,7 +46,6 @@ prepare_queued() {
     step package 600 scripts/install-package.sh "$results/package" || return
     export BELT=$results/package/bin/belt
   fi
-  if queued 'deferred|large'; then step node 600 .ci/node; fi
   if queued large; then step restic 600 .ci/restic; fi
   return 0
 }

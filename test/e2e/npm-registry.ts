@@ -8,8 +8,7 @@ import path from 'node:path';
 import { npmRegistry } from '../../src/bootstrap/runtime-download.ts';
 import { lockedRuntimes } from '../../src/bootstrap/runtime-program.ts';
 
-/** `.ci/node` downloads into this folder too. */
-export const DOWNLOADS = '/opt/belt-node';
+const DOWNLOADS = '/opt/belt-node';
 export const PINNED = lockedRuntimes(path.join(import.meta.dirname, '../..')).find(
   ({ name }) => name === `node-linux-${process.arch}`,
 );
@@ -18,7 +17,7 @@ export const PINNED_FILE = `${DOWNLOADS}/${PINNED.name}-${PINNED.version}.tgz`;
 /** In the block for benchmarks. The address of Docker's default bridge would not do, because each machine has it too. */
 const MIRROR_ADDRESS = '198.19.254.1';
 
-function ensurePackage() {
+export function ensureRuntimePackage() {
   if (existsSync(PINNED_FILE)) return;
   mkdirSync(DOWNLOADS, { recursive: true });
   execFileSync('npm', ['pack', '--silent', `${PINNED.name}@${PINNED.version}`], { cwd: DOWNLOADS });
@@ -26,7 +25,7 @@ function ensurePackage() {
 
 /** It drops every request while `isDown` is set. Requests for other packages are redirected to `upstream`, if any. */
 export async function startRegistry({ host = '127.0.0.1', upstream = null } = {}) {
-  ensurePackage();
+  ensureRuntimePackage();
   const { name, version, integrity } = PINNED;
   const file = `/${name}/-/${path.basename(PINNED_FILE)}`;
 

@@ -5,7 +5,7 @@
 import { connect } from '../../drivers/docker/driver.ts';
 import { ensureImage } from '../../drivers/docker/image.ts';
 import { ensureOperatorFiles, ensureStockDisk } from '../vm/stock/images.ts';
-import { startMirror } from './npm-registry.ts';
+import { ensureRuntimePackage, startMirror } from './npm-registry.ts';
 import { healLeft } from './partition.ts';
 import { OPTIONS, skipReason } from './stage.ts';
 
@@ -31,6 +31,7 @@ async function prepareEngine(): Promise<void> {
 
 if (import.meta.main && skipReason === null) {
   await prepareEngine();
+  ensureRuntimePackage();
   await ensureStockDisk();
   await ensureOperatorFiles();
 }
