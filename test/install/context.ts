@@ -1,11 +1,13 @@
 /** The environment and the result of an installation test. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { transformSync } from 'esbuild';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+
+/** Usage: `node QUICKSTART BELT`. */
+export const QUICKSTART = path.join(ROOT, 'scripts/quickstart.ts');
 
 export const DASHBOARD_CHECK = path.join(ROOT, 'test/install/serves-dashboard.mjs');
 
@@ -18,14 +20,6 @@ export interface InstallContext {
 export interface InstallResult {
   readonly megabytes: number;
   readonly summary: string;
-}
-
-/** Compiles the quickstart to one file. Usage: `node FILE BELT`. */
-export function quickstartFile(folder: string): string {
-  const file = path.join(folder, 'quickstart.mjs');
-  const source = readFileSync(path.join(ROOT, 'scripts/quickstart.ts'), 'utf8');
-  writeFileSync(file, transformSync(source, { loader: 'ts', format: 'esm' }).code);
-  return file;
 }
 
 /** Throws unless the installed package in `root` and its agent have notices and an SBOM. */

@@ -7,7 +7,7 @@ import {
   DASHBOARD_CHECK,
   type InstallResult,
   megabytesIn,
-  quickstartFile,
+  QUICKSTART,
   ROOT,
   type InstallContext,
 } from './context.ts';
@@ -32,7 +32,7 @@ export async function npmPackage({ folder, run }: InstallContext): Promise<Insta
   const env = { HOME: folder, PATH: `${path.join(prefix, 'bin')}:/usr/local/bin:/usr/bin:/bin`, npm_config_cache: '' };
   const cache = run(['npm', 'config', 'get', 'cache'], process.env, false).trim();
   const version = run(['node', '--version'], env, false).trim();
-  run(['node', quickstartFile(folder), path.join(prefix, 'bin/belt')], { ...env, npm_config_cache: cache });
+  run(['node', QUICKSTART, path.join(prefix, 'bin/belt')], { ...env, npm_config_cache: cache });
   run(['node', DASHBOARD_CHECK, path.join(prefix, 'bin/belt')], env);
   return { megabytes, summary: `${count} package, installed in ${seconds} s; quickstart by Node.js ${version}` };
 }
