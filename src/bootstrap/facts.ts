@@ -19,6 +19,8 @@ export interface Facts {
   readonly runtime: { readonly sha256: string } | { readonly link: string } | null;
   /** SHA-256 by path, of the files of belt that are there. */
   readonly files: ReadonlyMap<string, string>;
+  /** The steps that have started to write and have not finished. Their files may already have the wanted content. */
+  readonly unfinished: readonly string[];
   /** PEM; null also where it cannot be read. */
   readonly certificate: string | null;
   readonly roots: string | null;
@@ -76,6 +78,7 @@ export function parseFacts(machine: string, lines: readonly string[]): Facts {
     aheadMs: parseAhead(one('ahead')),
     runtime: link !== null ? { link } : archive !== null ? { sha256: archive } : null,
     files: new Map((values.get('file') ?? []).map((line) => [line.slice(65), line.slice(0, 64)])),
+    unfinished: values.get('unfinished') ?? [],
     certificate: readable(decode(one('certificate'))),
     roots: decode(one('roots')),
     hasKey: one('key') !== null,

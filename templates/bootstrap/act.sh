@@ -3,7 +3,11 @@ set -eu
 umask 077
 current=start
 begin() { current=$1; say begin "$1"; }
-finish() { say done "$current"; }
+# mark STEP: the probe reports the step as unfinished until `finish`. A step calls this if it can still fail after it
+# has written the files that a rerun compares.
+marker=
+mark() { folder "$R/var/lib/belt"; marker=$R/var/lib/belt/unfinished.$1; : >"$marker"; }
+finish() { gone "$marker"; marker=; say done "$current"; }
 trap 'code=$?; [ "$code" = 0 ] || say failed "$current" "$code"' EXIT
 
 # What is so already starts no program: on many machines of one host that is what a bootstrap costs beside the agents.

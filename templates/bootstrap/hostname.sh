@@ -1,5 +1,5 @@
 begin hostname
-folder "$R/var/lib/belt"
+mark hostname
 [ -e "$R/var/lib/belt/hostname.before" ] || fresh "$R/var/lib/belt/hostname.before" uname -n
 printf '%s\n' {{name}} >"$R/etc/hostname"
 hostname {{name}} 2>/dev/null || echo {{name}} >/proc/sys/kernel/hostname

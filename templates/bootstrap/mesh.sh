@@ -1,3 +1,4 @@
+mark mesh
 take {{program}} /opt/belt/mesh 0755
 # With SELinux, a service may only run files that are labelled as programs. Files in /opt are not.
 [ ! -e /sys/fs/selinux/enforce ] || chcon -t bin_t /opt/belt/mesh 2>/dev/null || :

@@ -32,9 +32,11 @@ probe() {
   set --
   for path in opt/belt/belt-agent.mjs etc/belt/agent.json etc/belt/start etc/systemd/system/belt-agent.service etc/sysctl.d/60-belt.conf \
     etc/systemd/system/docker.service.d/belt-proxy.conf opt/belt/mesh etc/systemd/system/belt-mesh.service; do
+    if [ "$path" = etc/belt/start ] && [ ! -x "$R/$path" ]; then continue; fi
     [ ! -r "$R/$path" ] || set -- "$@" "$R/$path"
   done
   [ $# = 0 ] || sha256sum "$@" | while read -r sum path; do say fact file "$sum" "${path#"$R"}"; done
+  for path in "$R"/var/lib/belt/unfinished.*; do [ ! -e "$path" ] || say fact unfinished "${path##*.}"; done
   if [ -r "$R/etc/belt/agent.json" ]; then
     while IFS= read -r line; do case $line in ' "machine": "'*) line=${line#*: \"} && say fact agent-of "${line%\",}" ;; esac; done <"$R/etc/belt/agent.json"
   fi

@@ -1,4 +1,5 @@
-# Removes what proxy.sh has written. The unit's file goes last, because it shows that the removal is still due.
+# Removes what proxy.sh has written.
 begin proxy
+mark proxy
 [ ! -f /etc/environment ] || sed -i '/^# belt: machine_proxy$/,+3d' /etc/environment
 gone /etc/systemd/system/docker.service.d/belt-proxy.conf

@@ -15,6 +15,7 @@ if command -v bash >/dev/null 2>&1; then
     *) say note "machine_proxy cannot reach $hub (${answer:-no response}), so pulls from Docker Hub will fail" ;;
   esac
 fi
+mark proxy
 folder /etc/systemd/system/docker.service.d
 take {{length}} /etc/systemd/system/docker.service.d/belt-proxy.conf 0644
 # The machine's programs and the later package installation use these settings. Other lines are preserved.

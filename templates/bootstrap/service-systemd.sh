@@ -1,4 +1,5 @@
 begin service
+mark service
 file=/etc/systemd/system/belt-agent.service
 if [ -e "$file" ]; then existed=yes; else existed=; fi
 put "$file" {{text}} 0644

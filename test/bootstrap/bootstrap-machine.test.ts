@@ -1,7 +1,7 @@
 /** Bootstraps with the real templates in a real `sh`, and agents that are real processes. */
 import { spawn } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { cpSync, existsSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, cpSync, existsSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { authoritySigner } from '../../src/bootstrap/signer.ts';
@@ -97,6 +97,16 @@ test('a machine whose bootstrap died while its agent waited for the certificate 
   expect(bench.has('node1', 'var/lib/belt/pki/agent.crt')).toBe(false);
   const [next] = await bench.bootstrap([machine]);
   expect(summary(next)).toBe('certificate');
+  expect(summary((await bench.bootstrap([machine]))[0])).toBe('');
+});
+
+test('repairs a start script that cannot be executed', async () => {
+  const machine = bench.machine('node1');
+  await bench.bootstrap([machine]);
+  await bench.killAgent('node1');
+  chmodSync(bench.at('node1', 'etc/belt/start'), 0o600);
+
+  expect(summary((await bench.bootstrap([machine]))[0])).toBe('service start');
   expect(summary((await bench.bootstrap([machine]))[0])).toBe('');
 });
 

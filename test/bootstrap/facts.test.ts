@@ -27,6 +27,7 @@ describe('facts', () => {
       host: expect.objectContaining({ family: ['debian'], packager: null }),
       runtime: null,
       files: new Map([['/opt/belt/belt-agent.mjs', '1'.repeat(64)]]),
+      unfinished: [],
       certificate: null,
       roots: null,
       hasKey: true,

@@ -76,6 +76,7 @@ export const ready: Facts = {
     ['/etc/systemd/system/belt-agent.service', wanted.unit.sha256],
     ['/etc/sysctl.d/60-belt.conf', wanted.sysctl.sha256],
   ]),
+  unfinished: [],
   certificate: certificate('machine', 1),
   roots: ca.certificate,
   hasKey: true,

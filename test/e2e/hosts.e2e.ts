@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { createDriver } from '../../drivers/docker/driver.ts';
 import type { Machine } from '../../src/machines/machine.ts';
+import { quoteWord } from '../../src/quote.ts';
 import { SHARED_CACHE } from '../shared-cache.ts';
 import { clear, clusterTag, make, OPTIONS, order, sh, skipReason, sshKey, until, type Said } from './stage.ts';
 import { BELT } from '../program.ts';
@@ -300,6 +301,43 @@ describe.skipIf(skipReason !== null)('realistic hosts', () => {
     expect((await belt('bootstrap --restart-engine mg1')).stderr).toMatch(/rejected engine_config: .*nonsense/);
     expect((await belt('exec mg1 -- systemctl is-active docker')).stdout.trim()).toBe('active');
     await belt(`exec mg1 -- mv ${file}.saved ${file}`);
+  });
+
+  test.each([
+    {
+      step: 'service',
+      before: 'systemctl disable -q belt-agent; rm /etc/systemd/system/belt-agent.service',
+      failing: 'enable*belt-agent',
+      result: 'systemctl is-enabled belt-agent',
+    },
+    {
+      step: 'proxy',
+      before: 'install -D /dev/null /etc/systemd/system/docker.service.d/belt-proxy.conf',
+      failing: 'daemon-reload',
+      result: '[ "$(systemctl show -p NeedDaemonReload --value docker)" = no ]',
+    },
+    {
+      step: 'mesh',
+      before: 'systemctl disable -q belt-mesh; rm /opt/belt/mesh',
+      failing: 'enable*belt-mesh',
+      result: 'systemctl is-enabled belt-mesh',
+    },
+  ])('a rerun finishes the $step step, which failed after it had changed its files', async (row) => {
+    const { step, before, failing, result } = row;
+    const run = async (script) => (await belt(`exec mg1 -- ${quoteWord(script)}`)).code;
+    const file = '/usr/local/bin/systemctl';
+    const wrapper = `#!/bin/sh\ncase "$*" in ${failing}) exit 1 ;; esac\nexec /usr/bin/systemctl "$@"`;
+    writeFileSync(path.join(folder, '.belt/site/config.yml'), '');
+    expect(await run(`${before}; echo '${wrapper}' >${file}; chmod +x ${file}`)).toBe(0);
+
+    const failed = await belt('bootstrap mg1');
+    expect(await run(`rm ${file}`)).toBe(0);
+    expect(failed.code).toBe(1);
+    expect(await run(`test -e /var/lib/belt/unfinished.${step}`)).toBe(0);
+
+    expect((await belt('bootstrap mg1')).code).toBe(0);
+    expect(await run(result)).toBe(0);
+    expect((await belt('bootstrap mg1 --dry-run')).stdout).toBe('mg1: nothing to do\n');
   });
 
   /** Clones the host's current disk into a container on the same network. */

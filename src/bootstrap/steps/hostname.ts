@@ -7,10 +7,12 @@ import type { BootstrapStep } from '../step.ts';
  */
 export const hostname: BootstrapStep = {
   id: 'hostname',
-  check: (facts, wanted) =>
-    facts.hostname === null || wanted.hostname === null || facts.hostname === wanted.hostname
-      ? null
-      : `set the hostname to ${wanted.hostname}`,
+  check: (facts, wanted) => {
+    if (facts.hostname === null || wanted.hostname === null) return null;
+
+    const isDone = facts.hostname === wanted.hostname && !facts.unfinished.includes('hostname');
+    return isDone ? null : `set the hostname to ${wanted.hostname}`;
+  },
   act: (_facts, wanted) => ({
     script: renderShell('bootstrap/hostname.sh', { name: wanted.hostname ?? '' }),
     payload: [],

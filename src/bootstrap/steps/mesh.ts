@@ -13,11 +13,11 @@ const PACKAGES = 'wireguard-tools nftables';
 /** Installs WireGuard's tools and a boot unit that runs before Docker. The agent sets the address, key and peers. */
 export const mesh: BootstrapStep = {
   id: 'mesh',
-  check: ({ host, service, files }, { cluster, engine }) => {
+  check: ({ host, service, files, unfinished }, { cluster, engine }) => {
     if (cluster.mesh !== true || host === null || service !== 'systemd' || engine.kind === 'none') return null;
     const isInstalled =
       files.get(PROGRAM) === checksumOf('mesh/mesh.sh') && files.get(UNIT) === checksumOf('mesh/belt-mesh.service');
-    return isInstalled ? null : 'set up WireGuard for the mesh';
+    return isInstalled && !unfinished.includes('mesh') ? null : 'set up WireGuard for the mesh';
   },
   act: ({ host, hasMeshTools }) => {
     assert(host !== null, 'a simulated machine has no mesh interface');

@@ -9,12 +9,14 @@ const PATH = '/etc/systemd/system/docker.service.d/belt-proxy.conf';
 /** Configures `machine_proxy` for packages, the engine and images on machines without direct internet access. */
 export const proxy: BootstrapStep = {
   id: 'proxy',
-  check: ({ host, service, files }, { engine }) => {
+  check: ({ host, service, files, unfinished }, { engine }) => {
     if (host === null || service !== 'systemd' || engine.kind === 'none') return null;
-    if (engine.proxy === undefined) return files.has(PATH) ? 'stop using the proxy for packages and images' : null;
 
-    const sha256 = hash('sha256', unitOf(engine.proxy));
-    return files.get(PATH) === sha256 ? null : `use the proxy ${engine.proxy} for packages and images`;
+    const sha256 = engine.proxy === undefined ? undefined : hash('sha256', unitOf(engine.proxy));
+    if (files.get(PATH) === sha256 && !unfinished.includes('proxy')) return null;
+
+    if (engine.proxy === undefined) return 'stop using the proxy for packages and images';
+    return `use the proxy ${engine.proxy} for packages and images`;
   },
   act: (_facts, { engine }) => {
     if (engine.proxy !== undefined) return proxyDeed(engine.proxy);

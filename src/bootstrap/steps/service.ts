@@ -11,7 +11,8 @@ export const service: BootstrapStep = {
       facts.service === 'systemd'
         ? (['/etc/systemd/system/belt-agent.service', wanted.unit] as const)
         : (['/etc/belt/start', wanted.start] as const);
-    return facts.files.get(path) === file.sha256 ? null : 'start the agent at boot';
+    const isDone = facts.files.get(path) === file.sha256 && !facts.unfinished.includes('service');
+    return isDone ? null : 'start the agent at boot';
   },
   act: (facts, wanted) => {
     const [template, file] =
