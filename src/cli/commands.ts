@@ -161,7 +161,7 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'cluster import [FILE]  Import an exported cluster, or print your public key': share('importFile'),
     'cluster detach [NAME]  Remove belt from a cluster and leave its swarm running': () =>
       import('./commands/cluster-detach.ts'),
-    'destroy  Destroy the current cluster and all its machines': removal('destroy'),
+    'destroy  Destroy the selected cluster and all its machines': removal('destroy'),
     'cluster rm NAME  Remove a cluster and destroy its machines': removal('command'),
     'use NAME  Switch to another cluster (short for cluster use)': cluster('use'),
   }),

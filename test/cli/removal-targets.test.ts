@@ -1,5 +1,5 @@
 /** belt never picks the target of a removal, and a typo is never reported as done. */
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 
@@ -23,6 +23,19 @@ test.each(['destroy --yes', 'destroy --yes --dry-run', 'cluster detach --yes'])(
     expect(cli.cloud.names()).toEqual(['prod-db1', 'staging-db1']);
   },
 );
+
+test('a cluster file does not select among several clusters for belt destroy --yes', async () => {
+  using cli = stage();
+  await withClusters(cli, 'prod', 'staging');
+  const groups = 'groups: { managers: { role: manager, topology: 1/1, size: 512mb } }';
+  writeFileSync(path.join(cli.cwd, 'belt.cluster.yml'), `cluster: prod\n${groups}\n`);
+
+  expect(await belt(cli, 'destroy --yes')).toMatchObject({ exit: 2, stderr: expect.stringContaining('--cluster') });
+  expect(cli.cloud.names()).toEqual(['prod-db1', 'staging-db1']);
+
+  expect(await belt(cli, 'destroy --yes --cluster staging')).toMatchObject({ exit: 0 });
+  expect(await belt(cli, 'destroy --yes')).toMatchObject({ exit: 0, stdout: 'prod: removed\n' });
+});
 
 test('no cluster is current after a removal', async () => {
   using cli = stage();

@@ -52,7 +52,7 @@ export const destroy = defineCommand({
   examples: ['belt destroy --dry-run', 'belt destroy', 'belt destroy --cluster staging --yes'],
   async run(ctx, args) {
     // As with `plan` and `apply`, a cluster file selects the cluster unless --cluster or $BELT_CLUSTER does.
-    const name = clusterToRemove(onDeclared(ctx));
+    const name = clusterToRemove(ctx, onDeclared(ctx).choice.cluster);
     if (await isDeclaredClusterGone(ctx)) return reportGone(ctx, onDeclared(ctx).clusterName);
     await removeAndReport(ctx, { ...args, name });
   },

@@ -30,10 +30,10 @@ const isNamed = ({ choice, ports }: WorkspaceView): boolean =>
   choice.cluster !== undefined || Boolean(ports.env['BELT_CLUSTER']);
 
 /**
- * The cluster that a command without a name removes. Throws `usage` if the project has several, and no prompt would
- * show which one is meant.
+ * The cluster that a command without a name removes. `declared` is the name in the cluster file, which overrides the
+ * current cluster. Throws `usage` if the project has several clusters, and no prompt would show which one is selected.
  */
-export function clusterToRemove(ws: WorkspaceView): string {
+export function clusterToRemove(ws: WorkspaceView, declared?: string): string {
   if (isNamed(ws)) return ws.clusterName;
 
   const clusters = listClusters(ws.home);
@@ -41,6 +41,7 @@ export function clusterToRemove(ws: WorkspaceView): string {
     throw new BeltError('usage', `This project has several clusters: ${clusters.join(', ')}. Nothing was changed.`, {
       hint: { commands: [cmd`belt cluster ls`], text: 'Specify the cluster with --cluster.', verbatim: true },
     });
+  if (declared !== undefined) return declared;
 
   // The last removal has reset the selection, and its rerun has nothing to do.
   const removed = readCurrent(ws.home).removed.findLast((key) => key.startsWith('cluster/'));
