@@ -69,3 +69,22 @@ test('a revocation also reaches an earlier destination', async () => {
 
   expect(await loseMachinesAndRestore('backup restore first --create')).toMatchObject(REVOKED);
 });
+
+test("a colleague's revocation reaches the shared directory once they have approved it", async () => {
+  const colleague = new CrashSite(site);
+  try {
+    const isShared = (file) => path.basename(file) !== 'backup-destination.json';
+    cpSync(at('.belt'), path.join(colleague.folder, '.belt'), { recursive: true, filter: isShared });
+
+    const refused = await colleague.quick('certs revoke alice');
+    expect(refused).toMatchObject({ code: 3, stderr: expect.stringContaining('belt cluster config --trust') });
+    expect(refused.stderr).toContain(at('safe'));
+
+    await colleague.done('cluster config --trust --yes');
+    await colleague.done('certs revoke alice');
+  } finally {
+    colleague.remove();
+  }
+
+  expect(await loseMachinesAndRestore('recover')).toMatchObject(REVOKED);
+});

@@ -117,10 +117,17 @@ async function defaultDestination(ws: WorkspaceView): Promise<SharedDestination 
   return shared;
 }
 
-/** The default destination as this folder last knew it. Leaves out a colleague's directory, which requires consent. */
+/** The cluster's destination if it is a colleague's directory that this folder has not approved, or else null. */
+export function unapprovedDirectory(ws: WorkspaceView): string | null {
+  const to = sharedDestination(ws)?.to;
+  if (to === undefined || isStoreUrl(to)) return null;
+  return ws.consents.unrecorded(destinationClaims(ws)).length > 0 ? to : null;
+}
+
+/** The default destination as this folder last knew it. Leaves out a colleague's directory until it is approved. */
 export function cachedDestination(ws: WorkspaceView): DestinationChoice {
   const shared = sharedDestination(ws);
-  if (shared !== undefined && isStoreUrl(shared.to)) return { location: shared.to, shared };
+  if (shared !== undefined && unapprovedDirectory(ws) === null) return { location: shared.to, shared };
   return { location: rememberedLocation(ws) ?? ownDirectory(ws) };
 }
 

@@ -2,14 +2,14 @@
 import { existsSync } from 'node:fs';
 
 import { within } from '../../concurrency/clock.ts';
-import { asBeltError, type BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { asBeltError, BeltError, failureIn, isBeltError } from '../../errors.ts';
 import type { Revoked } from '../../schemas/revoked.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
 import { storeAccessFacts, storeRevocations } from '../../swarm/backups/withdrawn-access.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { sharedDestination } from './backup-facts.ts';
-import { cachedDestination, openDestination, ownDirectory, usedLocations } from './destination.ts';
+import { cachedDestination, openDestination, ownDirectory, unapprovedDirectory, usedLocations } from './destination.ts';
 import { isStoreUrl } from './store-access.ts';
 
 const EARLIER_MS = 15_000;
@@ -35,7 +35,13 @@ async function saveToEarlier(ws: WorkspaceView, current: string | undefined, wri
 /** Returns why the write failed, or null. A cluster that has no backups requires none. */
 async function save(ws: WorkspaceView, write: Write): Promise<BeltError | null> {
   const choice = cachedDestination(ws);
-  await saveToEarlier(ws, choice.location, write);
+  const unapproved = unapprovedDirectory(ws);
+  await saveToEarlier(ws, unapproved ?? choice.location, write);
+  if (unapproved !== null)
+    return new BeltError(
+      'protected',
+      `This folder has not approved the backup directory ${unapproved} with belt cluster config --trust`,
+    );
 
   const isDefault = choice.location === ownDirectory(ws);
   if (isDefault && sharedDestination(ws) === undefined && !existsSync(ownDirectory(ws))) return null;
