@@ -129,6 +129,8 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     create: async (options) => (await import('./docker/driver.ts')).createDriver(options),
     snapshots: async (options) =>
       (await import('./docker/snapshots.ts')).createSnapshots((await import('./docker/driver.ts')).connect(options)),
+    parts: async (options) =>
+      (await import('./docker/unused-network.ts')).createParts((await import('./docker/driver.ts')).connect(options)),
     onManager: async (options) => (await import('./docker/on-manager.ts')).managerVariables(options),
     loadBalancers: async (options) => (await import('./docker/load-balancers.ts')).createLoadBalancers(options),
     disks: async (options) => (await import('./docker/disks.ts')).createDisks(options),
