@@ -7,7 +7,8 @@ import { expect, test } from 'vitest';
 import { run } from '../../src/cli/run.ts';
 import { EVERY_CLOUD } from './every-cloud.ts';
 
-test.concurrent.each(Object.keys(EVERY_CLOUD))(
+// In turn, because loading one cloud's SDK blocks this process, and the requests to the other fakes would time out.
+test.each(Object.keys(EVERY_CLOUD))(
   'an interrupted test leaves no machine on %s',
   async (driver) => {
     const cloud = await EVERY_CLOUD[driver]();
