@@ -26,6 +26,7 @@ const ALLOWED = {
     'operations/invitations/join-applicants.ts',
     'operations/recovery/restore/phases/servers.ts',
     'operations/cluster/remove-cluster.ts',
+    'operations/cluster/remove-temporary.ts',
   ],
 };
 

@@ -14,22 +14,17 @@ import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { takeLock } from '../../state/lock.ts';
 import { requireOwnFolder } from '../../files/own-folder.ts';
 import { userFolder } from '../../files/user-folders.ts';
-import { machineKey } from '../../machines/machine.ts';
-import { outcomeError } from '../../machines/outcome-error.ts';
-import { destroyMachines } from '../../provision/bulk.ts';
-import { driversInPlay, sweep } from '../../provision/fleet.ts';
+import { driversInPlay } from '../../provision/fleet.ts';
 import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import type { Listener } from '../../workspace/listener.ts';
 import { newCluster } from '../../workspace/new-cluster.ts';
 import { Workspace } from '../../workspace/workspace.ts';
 import { removeCluster } from '../cluster/remove-cluster.ts';
+import { CLEANUP_MS, destroyTemporaryMachines } from '../cluster/remove-temporary.ts';
 import { removeTestDisks } from './test-disks.ts';
-import { destroyMachine } from '../../planning/steps/grants.ts';
 
 /** Keys about the user's own cluster that would block the test or its cleanup. */
 const LEFT_OUT = ['cluster', 'driver', 'protected', 'cloud_init', 'ask_above_machines', 'ask_above_price'];
-/** How long the cleanup may take, ms. It ignores the first Ctrl-C. */
-const CLEANUP_MS = 900_000;
 
 function testsFolder({ ports }: Workspace, driver: string): string {
   const state = userFolder('state', ports.env);
@@ -132,33 +127,12 @@ export class TestCluster {
   async remove(): Promise<void> {
     const ws = this.workspace(AbortSignal.timeout(CLEANUP_MS));
     if (clusterExists(ws.home, this.name)) {
-      await this.#destroyMachines(ws);
+      await destroyTemporaryMachines(ws, this.#driver, 'removing the test machines');
       await removeTestDisks(ws, this.#driver);
       this.#isBilled = driversInPlay(ws.cluster().state).length > 0;
       await removeCluster(ws, { force: false, snapshots: 'remove', backups: 'remove' });
     }
     rmSync(this.folder, { recursive: true, force: true });
-  }
-
-  /** `removeCluster` would first inspect machines that may never answer, and refuses if the driver cannot list. */
-  async #destroyMachines(ws: Workspace): Promise<void> {
-    const driver = await ws.driver(this.#driver);
-    if (!driver.abilities.destroys) return;
-    await ws.change(async ({ store, tag }) => {
-      const listed = (await sweep([driver], tag, ws.signal)).flatMap(({ machines }) => machines);
-      const all = new Map([...Object.values(store.state.machines), ...listed].map((one) => [machineKey(one), one]));
-      // A killed test leaves an open order. Its listed machines are accounted for, and must not be waited for.
-      await store.change(({ orders }) => {
-        for (const order of Object.values(orders))
-          order.machines = order.machines.filter(({ name }) => !listed.some((one) => one.name === name));
-      });
-      ws.grants.add([...all.values()].map(destroyMachine), 'own');
-      const outcomes = await ws.during('remove', 'removing the test machines', all.size, () =>
-        destroyMachines(store, [...all.values()], ws),
-      );
-      const error = outcomeError(outcomes, 'removed');
-      if (error !== null) throw error;
-    });
   }
 
   /** The error for a cleanup that failed with `reason`. */

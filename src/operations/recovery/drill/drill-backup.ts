@@ -7,7 +7,8 @@ import { clusterExists } from '../../../state/cluster.ts';
 import { Checksum } from '../../../swarm/volumes/backup-archive.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { folderOf } from '../../backup-schedules/capture-swarm.ts';
-import { drillState, withSandbox } from './drill-swarm.ts';
+import { drillState } from './drill-swarm.ts';
+import { removeStaleSandboxes, withSandbox } from './sandbox.ts';
 import type { OpenDestination } from '../../backup-store/destination.ts';
 import { drillServices } from './drill-services.ts';
 import { readDecrypted } from '../../backup/data/image-layers.ts';
@@ -44,6 +45,8 @@ type DrillFindings = Omit<BackupDrill, 'seconds'>;
 
 /** `belt backup drill`, for every format. */
 export async function drillBackup(ws: Workspace, options: BackupDrillOptions): Promise<BackupDrill> {
+  await removeStaleSandboxes(ws);
+
   const began = performance.now();
   const found = await findBackup(ws, { ...options, purpose: 'open' });
   const findings = await (found.format === 'backup' ? drillFull(ws, found, options) : drillFiles(ws, found, options));
