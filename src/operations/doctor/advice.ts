@@ -4,10 +4,11 @@ import { firstCommand, isInScope, type Problem, type Severity } from '../../plan
 import { describeService, type UnhealthyService } from '../../planning/tasks/service-health.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
 import { RECOVER } from '../../hint.ts';
-import { checkContext } from '../../workspace/problem-check.ts';
+import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readServices } from '../engines/read-diagnosis.ts';
+import { awaitNodes } from '../status/await-nodes.ts';
 import { findProblems } from '../status/find-problems.ts';
 import type { FindingDocument } from './findings.ts';
 
@@ -96,13 +97,12 @@ export async function diagnose(ws: WorkspaceView, findings: readonly FindingDocu
   if (!cluster.exists || agentCache(cluster.files).managers.length === 0) return NO_DIAGNOSIS;
 
   const diagnosis = await withSwarm(ws, cluster, async (swarm) => {
-    const context = checkContext({
-      ws,
-      swarm,
-      status: await swarm.cluster('cluster.status', {}),
-      isThorough: true,
-      explains: true,
-    });
+    const look = async (): Promise<CheckContext> => {
+      const status = await swarm.cluster('cluster.status', {});
+      return checkContext({ ws, swarm, status, isThorough: true, explains: true });
+    };
+    const context = await awaitNodes(look, ws.signal);
+
     // `examine()` reports engine bugs and most unreachable nodes, together with what it knows of the machines.
     const { problems: all, unchecked = [] } = await findProblems(context, ['engine-bug']);
     const ofFindings = new Map<string, Problem>();

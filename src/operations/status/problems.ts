@@ -100,8 +100,13 @@ const agentCheck: ProblemCheck = {
     const silent = status.managers.filter(
       (one) => one.status !== 'unreachable' && answers.some(({ machine, health }) => machine === one.name && !health),
     );
+    // If the leader has just heard from a manager that knows no leader, an election has begun since its report.
+    const electing = status.managers.flatMap((one) =>
+      one.status === 'unreachable' ? [] : `agent/${one.name}/no-leader`,
+    );
+
     return {
-      problems: problemsOfAgents(answers),
+      problems: problemsOfAgents(answers).filter(({ id }) => !electing.includes(id)),
       unknown: unseen.map(({ machine }) => `agent/${machine}`),
       unchecked: uncheckedOn(
         'agent',

@@ -16,7 +16,8 @@ import { checkContext, type CheckContext } from '../../workspace/problem-check.t
 import { limitTolerance } from '../../planning/engines/quorum.ts';
 import { readDockerTolerance, readServices } from '../engines/read-diagnosis.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
-import { awaitWorkers, readAbsentWorkers } from './absent-workers.ts';
+import { readAbsentWorkers } from './absent-workers.ts';
+import { awaitNodes } from './await-nodes.ts';
 import { findProblems } from './find-problems.ts';
 import { problemsOfAgents, readManagerHealths } from './problems.ts';
 import { readBackups } from '../backup-schedules/problems.ts';
@@ -82,7 +83,7 @@ async function readSummary({ status, read }: CheckContext): Promise<Summary> {
 /** Throws `no_quorum` if the managers have lost quorum. */
 export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
   return withStatus(ws, async (look) => {
-    const context = await awaitWorkers(look, ws.signal);
+    const context = await awaitNodes(look, ws.signal);
     const { status, read } = context;
     const { problems, unchecked = [] } = await findProblems(context);
 

@@ -147,6 +147,19 @@ test("an agent's problem keeps its ID when its wording changes", async () => {
   expect((await observe(agent(healths[0]))).problems[0].commands).toEqual([['belt', 'logs', 'mg1']]);
 });
 
+test('a manager without a leader is a problem only if the leader does not hear from it', async () => {
+  const message = 'the managers have no leader';
+  const health = { problems: [message], reported: [{ kind: 'no-leader', name: null, message }] };
+  const idsIf = async (status) => {
+    const { problems } = await observe({ ...agent(health), status: { managers: [{ name: 'mg1', status }] } });
+    return problems.map(({ id }) => id).filter((id) => id.startsWith('agent/'));
+  };
+
+  expect(await idsIf('leader')).toEqual([]);
+  expect(await idsIf('reachable')).toEqual([]);
+  expect(await idsIf('unreachable')).toEqual(['agent/mg1/no-leader']);
+});
+
 test('the hook gets each problem once, and again if it returns', async () => {
   const hook = new ControllerHook(null, 0);
   const events = [];
