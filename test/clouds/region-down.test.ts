@@ -93,9 +93,12 @@ test.concurrent('ec2 waits for an unused region once, and removes the cluster wi
   const { cloud, belt } = await clusterOn('ec2', context.onTestFinished, other.env);
   await belt('create --driver digitalocean 1gb node3 --region sgp1');
 
+  // If the list of regions is slow, belt also asks ap-southeast-1 for it. It never asks eu-central-1.
   const requests = [];
-  const on = (call) => call.headers.authorization.includes('/ap-southeast-1/') && requests.push(call.name) > 0;
+  const isIn = (region, call) => call.headers.authorization.includes(`/${region}/`);
+  const on = (call) => isIn('ap-southeast-1', call) || (isIn('eu-central-1', call) && requests.push(call.name) > 0);
   cloud.fake.faults.add({ kind: 'hang', on, times: FOREVER });
+  cloud.fake.faults.add({ kind: 'slow', delayMs: 3_500, on: ({ name }) => name === 'DescribeRegions' });
   await belt('create 1gb node4');
   expect(requests, 'the list, and the request that tells slow from silent').toEqual([
     'DescribeInstances',
