@@ -8,7 +8,7 @@ import { checkContext, type CheckContext } from '../../workspace/problem-check.t
 import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { readServices } from '../engines/read-diagnosis.ts';
-import { awaitNodes } from '../status/await-nodes.ts';
+import { examineSettled } from '../status/await-nodes.ts';
 import { findProblems } from '../status/find-problems.ts';
 import type { FindingDocument } from './findings.ts';
 
@@ -101,10 +101,10 @@ export async function diagnose(ws: WorkspaceView, findings: readonly FindingDocu
       const status = await swarm.cluster('cluster.status', {});
       return checkContext({ ws, swarm, status, isThorough: true, explains: true });
     };
-    const context = await awaitNodes(look, ws.signal);
-
     // `examine()` reports engine bugs and most unreachable nodes, together with what it knows of the machines.
-    const { problems: all, unchecked = [] } = await findProblems(context, ['engine-bug']);
+    const { context, found } = await examineSettled(look, (one) => findProblems(one, ['engine-bug']), ws.signal);
+
+    const { problems: all, unchecked = [] } = found;
     const ofFindings = new Map<string, Problem>();
     const failures: Problem[] = [];
     const problems: Problem[] = [];

@@ -1,10 +1,11 @@
 /** Gives a new leader time to hear from the nodes, so that a report does not mistake an election for a failure. */
 import type { Pace } from '../../concurrency/clock.ts';
-import { pollUntil } from '../../concurrency/poll.ts';
+import { pausePoll, pollUntil } from '../../concurrency/poll.ts';
 import { isAgentUnknown } from '../../planning/nodes/liveness.ts';
 import type { CheckContext } from '../../workspace/problem-check.ts';
 import { readNodeRows } from '../engines/node-readings.ts';
 import { readAbsentWorkers } from './absent-workers.ts';
+import { readElectionProblemIds } from './problems.ts';
 
 /** How long a report waits for nodes to find a new leader. The workers of a frozen leader need up to 10 s. */
 const RECONNECTION = { forMs: 5_000, everyMs: 250 };
@@ -35,11 +36,7 @@ async function knowsNodes(context: CheckContext): Promise<boolean> {
 }
 
 /** Repeats `look` while nodes reconnect after an election. Returns the last result, also if the time is up. */
-export async function awaitNodes(
-  look: () => Promise<CheckContext>,
-  signal: AbortSignal,
-  pace?: Pace,
-): Promise<CheckContext> {
+async function awaitNodes(look: () => Promise<CheckContext>, signal: AbortSignal, pace?: Pace): Promise<CheckContext> {
   const lookAtNodes = async (): Promise<{ context: CheckContext; isKnown: boolean }> => {
     const context = await look();
     const isKnown = await knowsNodes(context);
@@ -47,4 +44,28 @@ export async function awaitNodes(
   };
   const { context } = await pollUntil(lookAtNodes, ({ isKnown }) => isKnown, { ...RECONNECTION, pace }, signal);
   return context;
+}
+
+/**
+ * Runs `examine` once the nodes have found the leader. Starts over once if an election began meanwhile, so that `look`
+ * finds the new leader, or throws `no_quorum`.
+ */
+export async function examineSettled<T>(
+  look: () => Promise<CheckContext>,
+  examine: (context: CheckContext) => Promise<T>,
+  signal: AbortSignal,
+  pace?: Pace,
+): Promise<{ context: CheckContext; found: T }> {
+  const attempt = async (): Promise<{ context: CheckContext; found: T }> => {
+    const context = await awaitNodes(look, signal, pace);
+    return { context, found: await examine(context) };
+  };
+
+  const first = await attempt();
+  // The agent check reports a failure to ask the managers.
+  const ofElection = await first.context.read(readElectionProblemIds).catch(() => []);
+  if (ofElection.length === 0) return first;
+
+  await pausePoll(RECONNECTION.everyMs, signal, pace);
+  return attempt();
 }

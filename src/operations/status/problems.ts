@@ -92,6 +92,13 @@ export function problemsOfAgents(answers: readonly Answer[]): Problem[] {
   });
 }
 
+/** If the leader has just heard from a manager that knows no leader, an election has begun since its report. */
+export async function readElectionProblemIds({ read, status }: CheckContext): Promise<string[]> {
+  const heard = status.managers.filter((one) => one.status !== 'unreachable');
+  const reported = problemsOfAgents(await read(readManagerHealths)).map(({ id }) => id);
+  return heard.map(({ name }) => `agent/${name}/no-leader`).filter((id) => reported.includes(id));
+}
+
 const agentCheck: ProblemCheck = {
   scopes: ['agent'],
   async run({ read, status }) {
@@ -100,13 +107,10 @@ const agentCheck: ProblemCheck = {
     const silent = status.managers.filter(
       (one) => one.status !== 'unreachable' && answers.some(({ machine, health }) => machine === one.name && !health),
     );
-    // If the leader has just heard from a manager that knows no leader, an election has begun since its report.
-    const electing = status.managers.flatMap((one) =>
-      one.status === 'unreachable' ? [] : `agent/${one.name}/no-leader`,
-    );
+    const ofElection = await read(readElectionProblemIds);
 
     return {
-      problems: problemsOfAgents(answers).filter(({ id }) => !electing.includes(id)),
+      problems: problemsOfAgents(answers).filter(({ id }) => !ofElection.includes(id)),
       unknown: unseen.map(({ machine }) => `agent/${machine}`),
       unchecked: uncheckedOn(
         'agent',

@@ -17,7 +17,7 @@ import { limitTolerance } from '../../planning/engines/quorum.ts';
 import { readDockerTolerance, readServices } from '../engines/read-diagnosis.ts';
 import { serviceHealthOf } from '../../swarm/services/read-health.ts';
 import { readAbsentWorkers } from './absent-workers.ts';
-import { awaitNodes } from './await-nodes.ts';
+import { examineSettled } from './await-nodes.ts';
 import { findProblems } from './find-problems.ts';
 import { problemsOfAgents, readManagerHealths } from './problems.ts';
 import { readBackups } from '../backup-schedules/problems.ts';
@@ -83,9 +83,9 @@ async function readSummary({ status, read }: CheckContext): Promise<Summary> {
 /** Throws `no_quorum` if the managers have lost quorum. */
 export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
   return withStatus(ws, async (look) => {
-    const context = await awaitNodes(look, ws.signal);
+    const { context, found } = await examineSettled(look, findProblems, ws.signal);
     const { status, read } = context;
-    const { problems, unchecked = [] } = await findProblems(context);
+    const { problems, unchecked = [] } = found;
 
     // The checks have already read all of this, and have reported what failed.
     const storage = (await read(readManagerHealths)).flatMap(({ machine, health }) =>

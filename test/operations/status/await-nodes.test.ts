@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { BeltError } from '../../../src/errors.ts';
-import { awaitNodes } from '../../../src/operations/status/await-nodes.ts';
+import { examineSettled } from '../../../src/operations/status/await-nodes.ts';
 import { CommandLink } from '../../../src/swarm/client/command-link.ts';
 import { checkContext } from '../../../src/workspace/problem-check.ts';
 
@@ -14,15 +14,17 @@ async function settle(looks) {
   const look = async () => {
     // A command gets its first answers again for as long as it shares its reads.
     if (!link.reads.isOpen && looks.length > 1) looks.shift();
-    const [{ status, nodes }] = looks;
+    const [{ status, nodes, reported = [] }] = looks;
+    if (status instanceof Error) throw status;
+    const healths = async (names) => names.map((machine) => ({ machine, health: { reported } }));
     const cluster = async () => {
       if (nodes instanceof Error) throw nodes;
       return { nodes };
     };
     const ws = { home: { folder: '/nowhere' }, clusterName: 'shop', choice: { link } };
-    return checkContext({ ws, swarm: { cluster }, status, isThorough: false });
+    return checkContext({ ws, swarm: { cluster, healths }, status, isThorough: false });
   };
-  const { status } = await awaitNodes(look, new AbortController().signal, pace);
+  const { found: status } = await examineSettled(look, async (one) => one.status, new AbortController().signal, pace);
   return { status, waitedMs: now };
 }
 
@@ -80,4 +82,24 @@ test('does not wait for a manager that is down, or whose agent runs without Raft
   expect(await waitedForManager([null, 'down'])).toBe(0);
   expect(await waitedForManager([9_000, 'down'])).toBe(0);
   expect(await waitedForManager([null, 'ready'])).toBe(0);
+});
+
+const NO_LEADER = [{ kind: 'no-leader', name: null, message: 'the managers have no leader' }];
+const managerIs = (status, reported) => ({
+  status: { managers: [{ name: 'mg1', status, lastContactMs: 10 }], workers: { ready: 0, total: 0 } },
+  reported,
+});
+
+test("examines the cluster again if an election begins after the leader's report", async () => {
+  const { status } = await settle([managerIs('reachable', NO_LEADER), managerIs('leader')]);
+  expect(status.managers).toMatchObject([{ status: 'leader' }]);
+});
+
+test("fails if quorum is lost after the leader's report", async () => {
+  const lost = { status: new BeltError('no_quorum', 'No quorum') };
+  await expect(settle([managerIs('leader', NO_LEADER), lost])).rejects.toMatchObject({ code: 'no_quorum' });
+});
+
+test('does not take a manager that is cut off for an election', async () => {
+  expect(await settle([managerIs('unreachable', NO_LEADER)])).toMatchObject({ waitedMs: 0 });
 });
