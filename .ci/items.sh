@@ -14,12 +14,15 @@ fill_queue() {
 # queued PARTS: whether the queue has an item of these parts, such as 'lab|vm'.
 queued() { grep -E "^($1)/" < <(printf '%s\n' "${queue[@]}") >/dev/null; }
 
-# run_queued PARTS: runs the queued items of these parts in turn.
+# run_queued PARTS: runs the queued items of these parts in turn, except those that another caller has begun.
 run_queued() {
-  local item name limit command
+  local item name limit command begun
   for item in "${queue[@]}"; do
     read -r name limit command <<<"$item"
     [[ $name =~ ^($1)/ ]] || continue
+    # Only one caller can create the folder.
+    begun=${results:?}/begun-${name//\//-}
+    if ! mkdir "$begun" 2>/dev/null && [ -d "$begun" ]; then continue; fi
     case $name in
       deferred/* | engines/* | large/* | openstack/*) suite "$name" "$limit" bash -c "$command" ;;
       *) step "$name" "$limit" bash -c "$command" ;;
