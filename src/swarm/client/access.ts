@@ -2,7 +2,7 @@
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import type { BootstrapCluster, EngineSpec } from '../../bootstrap/desired-state.ts';
 import type { Authority } from '../../certs/authority.ts';
-import type { Outcome } from '../../errors.ts';
+import type { BeltError, Outcome } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { MachineConnections } from './machine-connections.ts';
 import type { Swarm } from './swarm.ts';
@@ -31,6 +31,11 @@ export interface SwarmAccess {
   readonly prepared?: Map<string, boolean> | undefined;
   /** Receives the results of each bootstrap that is not a dry run. */
   readonly onBootstrapped?: ((outcomes: readonly Outcome<Bootstrapped>[]) => void) | undefined;
+  /**
+   * Set during a recovery, which must not stop for a machine that works but is not as its owner has configured it. Such
+   * a machine is reported here, and joins drained. Without this function, the defect fails the machine.
+   */
+  readonly onDefect?: ((machine: string, defect: BeltError) => void) | undefined;
   /** Runs after machines are bootstrapped, and before they join. */
   readonly beforeJoin?: (() => Promise<void>) | undefined;
 }
