@@ -9,9 +9,6 @@ updates:
     groups:
       compatible:
         update-types: [minor, patch]
-    # test/README.md has the reasons, under "Bundled packages".
-    ignore:
-      - { dependency-name: 'node-linux-*', update-types: ['version-update:semver-major'] }
   - package-ecosystem: github-actions
     directory: /
     schedule: { interval: monthly }

@@ -185,9 +185,9 @@ const common: BuildOptions = {
 };
 const strict = "'use strict';const __beltUrl=require('node:url').pathToFileURL(__filename).href;";
 
-/** Admits 24, because the controller and the single binary run this file on the servers' Node.js. */
+/** A recovery may install the controller on a manager that still has the runtime of belt 0.9.0. */
 const TOO_OLD =
-  'if(parseInt(process.versions.node)<24){' +
+  "if(parseInt(process.versions.node)<26&&process.argv[2]!=='--controller'){" +
   'console.error(`belt requires Node.js 26, but this is ${process.version}.`);process.exit(1)}';
 const own: BuildOptions = { ...common, sourcemap: 'linked', sourcesContent: false, banner: { js: strict } };
 const inner: BuildOptions = {

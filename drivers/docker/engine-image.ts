@@ -1,4 +1,7 @@
-/** A machine image with Docker Engine preinstalled, like the Docker images of clouds. Bootstrap then skips the packages. */
+/**
+ * A machine image with Docker Engine and the libraries of Node.js preinstalled, like the Docker images of clouds.
+ * Bootstrap then skips the packages.
+ */
 import type Docker from 'dockerode';
 
 import { BeltError } from '../../src/errors.ts';
@@ -8,7 +11,7 @@ export const INSTALL = `set -e
 export DEBIAN_FRONTEND=noninteractive
 printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d
 apt-get update -q
-apt-get install -q -y --no-install-recommends docker.io docker-cli
+apt-get install -q -y --no-install-recommends docker.io docker-cli libatomic1
 mkdir -p /etc/docker
 echo '${JSON.stringify({ 'log-opts': LOG_ROTATION })}' >/etc/docker/daemon.json
 rm -rf /usr/sbin/policy-rc.d /var/lib/apt/lists/* /var/cache/apt/archives/*.deb`;

@@ -1,18 +1,14 @@
 /** Builds the standalone binary for one architecture, as a Node.js single-executable application. */
 import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { chmodSync, copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { machine } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 
 import { build } from 'esbuild';
 
 import { runtimeProgram } from '../../src/bootstrap/runtime-program.ts';
 import { AGENT_TARGET } from '../../src/swarm-agent/bundle.ts';
-
-/** The marker that Node.js checks in its own executable. */
-const FUSE = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2';
 
 /** Writes `file`, the Node.js `runtime` with the npm tarball `archive` embedded. `folder` holds intermediate files. */
 export async function buildBinary(file: string, runtime: string, archive: string, folder: string): Promise<void> {
@@ -31,17 +27,15 @@ export async function buildBinary(file: string, runtime: string, archive: string
   });
   const config = {
     main: at('start.cjs'),
-    output: at('blob'),
+    executable: runtime,
+    output: file,
     disableExperimentalSEAWarning: true,
     assets: { package: archive },
   };
   writeFileSync(at('sea.json'), JSON.stringify(config));
-  // The blob's format depends on the release, and the runtime of another architecture does not run here.
-  run(await runtimeProgram(machine()), '--experimental-sea-config', at('sea.json'));
-  copyFileSync(runtime, file);
+  // The embedded data's format depends on the release, and the runtime of another architecture does not run here.
+  run(await runtimeProgram(machine()), '--build-sea', at('sea.json'));
   chmodSync(file, 0o755);
-  const postject = fileURLToPath(new URL('../../node_modules/postject/dist/cli.js', import.meta.url));
-  run(process.execPath, postject, file, 'NODE_SEA_BLOB', at('blob'), '--sentinel-fuse', FUSE);
 }
 
 function run(node: string, ...args: string[]): void {

@@ -60,7 +60,7 @@ export function buildDeb(file: string, root: string, { version, arch }: Release)
     `Architecture: ${arch}`,
     // dpkg warns about a package without this field.
     `Maintainer: ${process.env['BELT_DEB_MAINTAINER'] || 'Unspecified'}`,
-    'Depends: libc6 (>= 2.28), libstdc++6',
+    'Depends: libc6 (>= 2.28), libstdc++6, libatomic1',
     'Suggests: docker-cli, openssh-client',
     'Section: admin',
     'Priority: optional',

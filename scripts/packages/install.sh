@@ -11,6 +11,10 @@ case $(uname -s)-$(uname -m) in
   Linux-aarch64) arch=arm64 ;;
   *) echo "The standalone binary requires Linux on x86_64 or aarch64. With Node.js 26, run: npm install --global swarmbelt-*.tgz" >&2; exit 2 ;;
 esac
+if [ -n "$(LD_PRELOAD=libatomic.so.1 /bin/sh -c : 2>&1)" ]; then
+  echo "belt requires libatomic.so.1. Install the package libatomic1 (Debian, Ubuntu, SUSE) or libatomic (Fedora, RHEL)." >&2
+  exit 1
+fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"

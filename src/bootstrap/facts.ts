@@ -17,6 +17,11 @@ export interface Facts {
   readonly aheadMs: HostFacts['aheadMs'];
   /** The runtime's SHA-256, or where it is linked to; null where there is none, or it does not start. */
   readonly runtime: { readonly sha256: string } | { readonly link: string } | null;
+  /** The major version of that runtime. Null without one, and for a link. */
+  readonly runtimeMajor: number | null;
+  /** `VERSION` or `VERSION+COMMIT` of the installed agent. Null without one. */
+  readonly agentVersion: string | null;
+  readonly lacksLibatomic: boolean;
   /** SHA-256 by path, of the files of belt that are there. */
   readonly files: ReadonlyMap<string, string>;
   /** The steps that have started to write and have not finished. Their files may already have the wanted content. */
@@ -69,6 +74,7 @@ export function parseFacts(machine: string, lines: readonly string[]): Facts {
   };
   const link = one('runtime-link');
   const archive = one('runtime');
+  const major = /^v(\d{1,3})\./.exec(one('runtime-version') ?? '')?.[1];
   return {
     root: must('root', /^(\/[^\0]*)?$/),
     arch: must('arch', /^[a-z0-9_]{1,32}$/),
@@ -77,6 +83,9 @@ export function parseFacts(machine: string, lines: readonly string[]): Facts {
     host: one('hostname') === null ? null : parseHost(values, one('service') === 'systemd'),
     aheadMs: parseAhead(one('ahead')),
     runtime: link !== null ? { link } : archive !== null ? { sha256: archive } : null,
+    runtimeMajor: major === undefined ? null : Number(major),
+    agentVersion: /^\d+\.\d+\.\d+(\+\S+)?$/.exec(one('agent-version') ?? '')?.[0] ?? null,
+    lacksLibatomic: one('libatomic') !== null,
     files: new Map((values.get('file') ?? []).map((line) => [line.slice(65), line.slice(0, 64)])),
     unfinished: values.get('unfinished') ?? [],
     certificate: readable(decode(one('certificate'))),

@@ -16,7 +16,7 @@ import { isOwn, requireOwnFolder, currentUser } from '../files/own-folder.ts';
 import { AGENT_NODE, packageRoot } from '../swarm-agent/bundle.ts';
 import { programOutput } from '../concurrency/subprocess.ts';
 
-/** The timeout for npm to download a runtime of about 50 MB, in ms. */
+/** The timeout for npm to download a runtime of about 60 MB, in ms. */
 const FETCH_MS = 900_000;
 /** With its defaults, npm would delay every bootstrap of an offline installation by minutes. */
 const FAIL_FAST = ['--fetch-retries=0', '--fetch-timeout=30000'];

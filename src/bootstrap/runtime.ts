@@ -65,8 +65,7 @@ const packing = new Map<string, Promise<RuntimeArchive>>();
  * user's cache.
  */
 export function runtimeArchive({ arch, hasZstd }: ArchiveTarget, onFetch?: () => void): Promise<RuntimeArchive> {
-  // Node.js has had zstd since 22.15.
-  const format = hasZstd && typeof zlib.createZstdCompress === 'function' ? 'zst' : 'gz';
+  const format = hasZstd ? 'zst' : 'gz';
   const name = `node-${arch}.${format}`;
   const known =
     packing.get(name) ??

@@ -16,7 +16,6 @@ import {
   type StoredObject,
   xmlValue,
 } from './object-store-replies.ts';
-import { systemCas } from '../http/system-cas.ts';
 
 export interface StoreKey {
   readonly id: string;
@@ -213,7 +212,7 @@ export class ObjectStore {
   }
 
   #trustedCas(): string {
-    this.#cas ??= [this.#location.ca, systemCas()].join('\n');
+    this.#cas ??= [this.#location.ca, ...process.getBuiltinModule('node:tls').getCACertificates('system')].join('\n');
     return this.#cas;
   }
 

@@ -13,11 +13,8 @@ import { replaceFile } from '../files/atomic-file.ts';
 import { buildCommit } from '../files/build-commit.ts';
 import type { BundleMetadata } from '../files/third-party.ts';
 
-/**
- * The Node.js line on servers. Later lines require libatomic, which many servers lack and cannot install offline. The
- * controller runs the CLI's code there, so every bundle has this target.
- */
-export const AGENT_NODE = 24;
+/** The Node.js line of the CLI and of servers. */
+export const AGENT_NODE = 26;
 export const AGENT_TARGET = `node${AGENT_NODE}`;
 
 export interface AgentBundle {

@@ -24,10 +24,19 @@ probe() {
   if [ -z "$R" ]; then
     say fact hostname "$(uname -n)"
     survey
+    if [ -n "$(LD_PRELOAD=libatomic.so.1 /bin/sh -c : 2>&1)" ]; then
+      say fact libatomic missing
+      # The survey checks the package repositories only on a host without an engine.
+      [ -z "$daemon" ] || survey_sources
+    fi
   fi
   if [ -h "$R/opt/belt/node" ]; then say fact runtime-link "$(readlink "$R/opt/belt/node")"; fi
-  if [ -r "$R/opt/belt/node.sha256" ] && timeout 20 "$R/opt/belt/node" --version </dev/null >/dev/null 2>&1; then
+  if [ -r "$R/opt/belt/node.sha256" ] && node_version=$(timeout 20 "$R/opt/belt/node" --version </dev/null 2>/dev/null); then
     read -r sum <"$R/opt/belt/node.sha256" && say fact runtime "$sum"
+    say fact runtime-version "$node_version"
+  fi
+  if { read -r _ _ agent_version <"$R/opt/belt/belt-agent.mjs"; } 2>/dev/null; then
+    say fact agent-version "$(printf %.80s "$agent_version")"
   fi
   set --
   for path in opt/belt/belt-agent.mjs etc/belt/agent.json etc/belt/start etc/systemd/system/belt-agent.service etc/sysctl.d/60-belt.conf \

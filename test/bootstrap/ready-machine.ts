@@ -70,6 +70,9 @@ export const ready: Facts = {
   hostname: 'node1',
   host: hostFacts(DOCKER_IO).host,
   runtime: { sha256: 'f'.repeat(64) },
+  runtimeMajor: 26,
+  agentVersion: '1.2.3',
+  lacksLibatomic: false,
   files: new Map([
     ['/opt/belt/belt-agent.mjs', 'e'.repeat(64)],
     ['/etc/belt/agent.json', wanted.config.sha256],

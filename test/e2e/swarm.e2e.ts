@@ -1,12 +1,13 @@
 /**
- * The README's fleet, from the installed package under the newest Node.js. That Node.js does not start on these
- * machines, because they lack libatomic. Only node1 has to install Docker. The machines cannot reach the registry on this
- * computer's loopback, so they get their runtime from belt.
+ * The README's fleet, from the installed package. Only node1 has to install Docker and libatomic. The machines cannot
+ * reach the registry on this computer's loopback, so they get their runtime from belt.
  */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { machine as architecture } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { pinnedRuntime } from '../../src/bootstrap/runtime-download.ts';
 import { buildVersion } from '../../src/swarm-agent/bundle.ts';
 import { DASHBOARD_CHECK, ROOT } from '../install/context.ts';
 import { dockerPortTests } from './docker-port.ts';
@@ -19,6 +20,9 @@ import { sh, skipReason, until } from './stage.ts';
 const ALL = ['mg0', 'mg1', 'mg2', 'node1', 'node2'];
 const IMAGE = 'belt-test-package-web';
 const VERSION = buildVersion();
+const PINNED_SHA256 = pinnedRuntime(architecture()).sha256;
+/** Node.js loads this library, and none of the machine's own programs does. */
+const LIBRARY = `/usr/lib/${architecture()}-linux-gnu/libdl.so.2`;
 
 const COMPOSE = `name: shop
 services:
@@ -56,7 +60,7 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
   }
 
   async function expectPinned(machines) {
-    for (const name of machines) expect(await on(name, '/opt/belt/node --version'), name).toBe(`v${PINNED.version}`);
+    for (const name of machines) expect(await on(name, 'sha256sum /opt/belt/node'), name).toContain(PINNED_SHA256);
   }
 
   /** Changes a file of the package until the test ends, as a faulty release would. */
@@ -84,6 +88,11 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
     registry = await startRegistry();
     installed = await user.timed('pack and install', () => installPackage(user, registry));
     writeFileSync(path.join(user.folder, 'compose.yaml'), COMPOSE);
+
+    // This computer may have the pinned release, so the user's Node.js gets another checksum.
+    const ownNode = path.join(user.folder, 'prefix/bin/node');
+    copyFileSync(process.execPath, ownNode);
+    appendFileSync(ownNode, '\n');
   });
   afterAll(async () => {
     registry?.close();
@@ -121,17 +130,17 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
   });
 
   test("offline, reports why this computer's Node.js does not start, and the way to the pinned one", async () => {
+    await on('mg0', `mv ${LIBRARY} /root/`);
     const output = await fails('swarm init mg0');
 
-    expect(output).toContain('libatomic.so.1');
+    expect(output).toContain('libdl.so.2');
     expect(output).toContain('ECONNRESET');
     expect(output).toContain(`belt bootstrap --runtime ${path.basename(PINNED_FILE)} mg0`);
     expect(await on('mg0', 'ls /opt/belt')).toBe('');
   });
 
   test("offline, uses this computer's Node.js on a server where it starts", async () => {
-    const library = await succeeds(`ldd ${process.execPath} | grep -o '/[^ ]*libatomic[^ ]*'`);
-    await succeeds(`docker cp -L ${library} ${user.container('mg0')}:/usr/lib/libatomic.so.1`);
+    await on('mg0', `mv /root/libdl.so.2 ${LIBRARY}`);
 
     const [{ notes }] = await json('bootstrap mg0');
     expect(notes).toContainEqual(expect.stringContaining("gets this computer's Node.js"));
@@ -143,8 +152,7 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
   });
 
   test('bootstrap --runtime repairs the only manager, whose runtime does not start', async () => {
-    // `swarm upgrade --agent` of 0.6.0 left a server in this state.
-    await on('mg0', "sh -c 'rm /usr/lib/libatomic.so.1 && systemctl restart belt-agent'");
+    await on('mg0', "sh -c 'cp --remove-destination /bin/false /opt/belt/node && systemctl restart belt-agent'");
 
     await user.belt(`bootstrap --runtime ${PINNED_FILE} mg0`);
     await expectPinned(['mg0']);
@@ -165,6 +173,7 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
     await user.shown('mg0', 3, 5);
 
     await expectPinned(ALL);
+    expect(await on('node1', 'grep Commandline /var/log/apt/history.log')).toMatch(/install .* libatomic1$/m);
     expect(await json(`bootstrap ${ALL}`)).toMatchObject(ALL.map((name) => ({ name, ok: true, steps: [] })));
     const labels = await user.docker(
       'mg0',
@@ -227,6 +236,7 @@ describe.skipIf(skipReason !== null)('the installed package', () => {
 
   test('the hello template gets the pinned runtime', async () => {
     await user.belt('stack init hello hello');
-    expect(await succeeds('hello/runtime/node --version')).toBe(`v${PINNED.version}`);
+    expect(await succeeds('sha256sum hello/runtime/node')).toContain(PINNED_SHA256);
+    expect(await succeeds('chroot hello/runtime /node --version')).toBe(`v${PINNED.version}`);
   });
 });

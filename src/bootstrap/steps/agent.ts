@@ -5,14 +5,14 @@ import { gzip } from 'node:zlib';
 import { renderShell } from '../../files/template.ts';
 import type { BootstrapStep } from '../step.ts';
 
-const PATH = '/opt/belt/belt-agent.mjs';
+export const AGENT_PATH = '/opt/belt/belt-agent.mjs';
 
 /** The agent's one file, compared by its checksum. */
 export const agent: BootstrapStep = {
   id: 'agent',
   usesRuntime: () => true,
   check: (facts, wanted) => {
-    const has = facts.files.get(PATH);
+    const has = facts.files.get(AGENT_PATH);
     if (has === wanted.agent.sha256) return null;
     return has === undefined ? 'install the agent' : `replace the agent with version ${wanted.agent.version}`;
   },

@@ -22,8 +22,11 @@ export const engine = {
     if (verdict.do === 'start') return `enable and start Docker Engine${modules}`;
     return verdict.do === 'keep' ? null : 'set up Docker Engine';
   },
-  // Node.js downloads and checks the signing key of Docker's repository.
-  usesRuntime: ({ host }, wanted) => {
+  usesRuntime: ({ host, lacksLibatomic }, wanted) => {
+    // The runtime's step uses the package manager too, and a host on which that fails must stay unchanged.
+    if (lacksLibatomic) return true;
+
+    // Node.js downloads and checks the signing key of Docker's repository.
     const verdict = host === null ? null : evaluateEngine(host, wanted.engine, wanted.asRoot);
     return verdict?.do === 'install' && verdict.recipe.repository !== null;
   },
@@ -72,7 +75,7 @@ export function packagesScript(isApt: boolean, words: Variables, repository: str
       ? 'repository=\n'
       : `${dockerKey(repository)}${isApt ? renderShell('bootstrap/docker-source.sh') : ''}`;
   const manager = isApt
-    ? `${renderShell('system/apt.sh')}${renderShell('bootstrap/engine-apt.sh')}`
+    ? `${renderShell('system/apt.sh')}${renderShell('bootstrap/apt-tools.sh')}${renderShell('bootstrap/engine-apt.sh')}`
     : renderShell('bootstrap/engine-rpm.sh');
   return `${renderShell('system/cloud-init.sh')}${renderShell('bootstrap/packages.sh', words)}${source}${manager}`;
 }

@@ -6,11 +6,12 @@ import { deliverRuntime } from '../deliver-runtime.ts';
 import type { DesiredState } from '../desired-state.ts';
 import type { Facts } from '../facts.ts';
 import { downloadScript } from '../runtime-download.ts';
+import { installLibatomic } from '../runtime-library.ts';
 import { describeDownload, type FailedDownload, offlineHint } from '../runtime-program.ts';
 import type { BootstrapStep, Exchanged, StepTools } from '../step.ts';
 import { TRANSFER_MS } from '../upload-parts.ts';
 
-/** The Node.js runtime: a link, or 50 MB from the npm registry, from a seed or from this computer. */
+/** The Node.js runtime: a link, or 60 MB from the npm registry, from a seed or from this computer. */
 export const runtime: BootstrapStep = {
   id: 'runtime',
   check: (facts, wanted) => {
@@ -18,7 +19,9 @@ export const runtime: BootstrapStep = {
     if ('link' in wanted.runtime)
       return has !== null && 'link' in has && has.link === wanted.runtime.link ? null : 'link Node.js';
     if (has !== null && 'sha256' in has && has.sha256 === wanted.runtime.sha256) return null;
-    return has === null ? 'install Node.js' : 'replace Node.js';
+
+    const does = has === null ? 'install Node.js' : 'replace Node.js';
+    return facts.lacksLibatomic ? `${does}, install libatomic` : does;
   },
   exchange: (facts, wanted, tools) =>
     wanted.delivery === 'send' ? (conversation) => install(conversation, facts, wanted, tools) : null,
@@ -31,12 +34,14 @@ export const runtime: BootstrapStep = {
 async function install(
   conversation: Conversation,
   facts: Facts,
-  { engine }: DesiredState,
+  wanted: DesiredState,
   { machine, seeds, downloadOf, archiveOf, signal }: StepTools,
 ): Promise<Exchanged> {
+  if (facts.lacksLibatomic) await installLibatomic(conversation, facts, wanted, signal);
+
   const download = await downloadOf(facts.arch);
   if (download !== null) {
-    await conversation.send(downloadScript({ ...download, proxy: engine.proxy }));
+    await conversation.send(downloadScript({ ...download, proxy: wanted.engine.proxy }));
     const { word } = await conversation.until(['done', 'unfetched'], TRANSFER_MS, signal);
     if (word === 'done') return {};
   }

@@ -21,6 +21,7 @@ export const command = defineCommand({
     const choice = {
       anew: args.reset,
       runtime,
+      upgradesRuntime: true,
       restartEngine: args['restart-engine'],
       acceptNewHostKey: args['accept-new-host-key'],
     };

@@ -23,6 +23,8 @@ interface BootstrapMachinesOptions {
   readonly acceptNewHostKey: boolean;
   /** The path of an npm tarball with the agents' runtime. It is cached for later commands. */
   readonly runtime?: string | undefined;
+  /** Also replaces the runtime and the agent of a machine that works with an older line of Node.js. */
+  readonly upgradesRuntime?: boolean | undefined;
 }
 
 type Bootstrapped = Awaited<ReturnType<typeof bootstrapAll>>;
