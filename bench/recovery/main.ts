@@ -113,7 +113,7 @@ async function measure(session: LabSession, recovery: Recovery, registry: string
 
 async function runRound(recovery: Recovery): Promise<Round> {
   const round = Promise.withResolvers<Round>();
-  const lab = await Lab.open('plain', { runsUserData: true });
+  const lab = await Lab.open('plain');
   await withScenario(SCENARIOS[recovery.scenario], lab, async (session: LabSession) => {
     const stopEcho = await serve(namespacePath('internet'), 'echo.ts', OUTSIDER, ECHO_PORT);
     const registry = await startRegistry({ host: OPERATOR });

@@ -12,9 +12,10 @@ import type Docker from 'dockerode';
 import { ensureImage } from '../../drivers/docker/image.ts';
 import type { DockerOptions } from '../../drivers/docker/options.ts';
 import { UNSTABLE } from '../e2e/upgrade-packages.ts';
+import { INSTALL_CLOUD_INIT } from './cloud-init.ts';
 
 const BOOT = readFileSync(new URL('lab-boot', import.meta.url), 'utf8');
-const PACKAGES = 'iptables ca-certificates wireguard-tools wireguard-go nftables curl busybox-static rsync';
+const PACKAGES = 'iptables ca-certificates wireguard-tools wireguard-go nftables curl busybox-static rsync libatomic1';
 /** Debian 12's static busybox crashes on DNS lookups. */
 const NEWER_BUSYBOX = `cat >/etc/apt/sources.list.d/next.sources <<'END'
 Types: deb
@@ -101,6 +102,14 @@ export async function labImage(
 ): Promise<string> {
   const install = isPlain ? PLAIN : PREPARED;
   const base = await ensureImage(docker, { ...options, image_from: 'debootstrap' }, signal, ENGINE.image);
+  return extend(docker, base, install);
+}
+
+/** Returns the tag of an image that adds Debian's cloud-init to `base`. */
+export const withCloudInit = (docker: Docker, base: string): Promise<string> =>
+  extend(docker, base, INSTALL_CLOUD_INIT);
+
+async function extend(docker: Docker, base: string, install: string): Promise<string> {
   const hash = createHash('sha256').update([base, install, BOOT, WEB_UNIT].join('\0')).digest('hex').slice(0, 12);
   const tag = `belt-lab-machine:${hash}`;
   const existing = await docker.listImages({ filters: { reference: [tag] } });

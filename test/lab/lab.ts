@@ -10,7 +10,7 @@ import { connect, hostFacts } from '../../drivers/docker/driver.ts';
 import { OPTIONS } from '../e2e/stage.ts';
 import { claim, release } from './claim.ts';
 import { clearFabric, Fabric } from './fabric.ts';
-import { labImage } from './image.ts';
+import { labImage, withCloudInit } from './image.ts';
 import { clearMachines, type FirstBoot, Machines } from './machines.ts';
 import type { Namespace } from './namespaces.ts';
 import type { Network, Wiring } from './model.ts';
@@ -39,9 +39,13 @@ export interface MachineBackend {
   start(machine: string): Promise<Namespace>;
   stop(machine: string, isClean: boolean): Promise<void>;
   remove(machine: string): Promise<void>;
+  rebooted?(machine: string): Promise<boolean>;
   readonly disks?: LabDisks;
   snapshot?(machine: string, id: string): Promise<void>;
 }
+
+/** The images that run their user data. */
+export type CloudImage = 'plain' | 'cloud-init';
 
 /** Polling interval for the clouds' state, in ms. */
 const POLL_MS = 100;
@@ -65,15 +69,13 @@ export class Lab {
 
   /**
    * Opens an empty lab after removing the leftovers of an earlier one. Throws if another lab is running. `machines`
-   * defaults to containers with Docker Engine; `plain` selects stock cloud images, which run their user data if asked.
+   * defaults to containers with Docker Engine. `cloud-init` adds Debian's cloud-init to those, and `plain` selects stock
+   * cloud images, which have cloud-init but no engine.
    */
-  static async open(machines?: MachineBackend | 'plain', { runsUserData = false } = {}): Promise<Lab> {
+  static async open(machines?: MachineBackend | CloudImage): Promise<Lab> {
     claim();
     await clearLab();
-    const backend =
-      machines === undefined || machines === 'plain'
-        ? await containers(machines === 'plain', { runsUserData })
-        : machines;
+    const backend = typeof machines === 'object' ? machines : await containers(machines);
     const lab = new Lab(backend);
     await lab.fabric.open();
     lab.#schedulePoll();
@@ -163,12 +165,31 @@ export class Lab {
         ? await this.#machines.create(host.name, host.hostname, host.boot)
         : await this.#machines.start(host.name);
       this.#current.set(host.name, { host, namespace });
+      void this.#followReboot(host.name, namespace);
       return this.fabric.plug(host, namespace);
     }
     const { inboundRules: _, ...wiring } = host;
     const { inboundRules: __, ...wired } = before.host;
     if (isDeepStrictEqual(wiring, wired)) return this.fabric.setInboundRules(host.name, host.inboundRules);
     return this.fabric.plug(host, before.namespace ?? '');
+  }
+
+  /** A container ends when its guest reboots. Recording the machine as off has the next poll start it again. */
+  async #followReboot(name: string, namespace: Namespace): Promise<void> {
+    if (!(await this.#machines.rebooted?.(name).catch(() => false))) return;
+
+    await this.#work.get(name);
+    const current = this.#current.get(name);
+    if (current?.namespace === namespace)
+      this.#current.set(name, { host: { ...current.host, isOn: false }, namespace: null });
+  }
+
+  /** Erases a machine's disk, as a rebuild in the cloud's console does. The machine keeps its ID and user data. */
+  async rebuild(name: string): Promise<void> {
+    const dropped = this.#drop(name).finally(() => this.#work.delete(name));
+    this.#work.set(name, dropped);
+    await dropped;
+    await this.settled();
   }
 
   /** Resolves when the lab matches its clouds' state. */
@@ -232,10 +253,12 @@ export class Lab {
   }
 }
 
-async function containers(isPlain: boolean, options: { readonly runsUserData: boolean }): Promise<Machines> {
+async function containers(kind: CloudImage | undefined): Promise<Machines> {
   const docker = connect(OPTIONS);
-  const image = await labImage(docker, OPTIONS, isPlain, AbortSignal.timeout(600_000));
-  return new Machines(docker, image, await hostFacts(docker), options);
+  const signal = AbortSignal.timeout(600_000);
+  const base = await labImage(docker, OPTIONS, kind === 'plain', signal);
+  const image = kind === undefined ? base : await withCloudInit(docker, base);
+  return new Machines(docker, image, await hostFacts(docker), { hasCloudInit: kind !== undefined });
 }
 
 /** Builds the image with the engine and the web server if it is missing. */

@@ -3,7 +3,7 @@ import type Docker from 'dockerode';
 
 import { hasStatus } from '../../drivers/docker/engine-errors.ts';
 import { containerSpec, type HostFacts, TYPES } from '../../drivers/docker/machine.ts';
-import { translateUserData } from '../../drivers/docker/user-data.ts';
+import { cloudInitBoot } from './cloud-init.ts';
 import type { MachineBackend } from './lab.ts';
 import { type Namespace, processNamespace } from './namespaces.ts';
 import { nameservers } from './rules.ts';
@@ -30,11 +30,8 @@ const SNAPSHOTS = 'belt-lab-snapshot';
 const NEW_INSTANCE = `[ -e "/etc/lab-instance-$0" ] || { rm /etc/lab-machine; touch "/etc/lab-instance-$0"; }
 exec /usr/local/sbin/lab-boot`;
 
-/** The lab connects a machine after it has started. Like cloud-init, the user data waits for the network. */
-function bootWith(userData: string, instance: string): string[] {
-  const start = 'until ip route | grep -q ^default; do sleep 0.05; done; sh -c "$0" && exec /usr/local/sbin/lab-boot';
-  return ['/bin/sh', '-c', start, translateUserData(userData, instance).script];
-}
+/** systemd's container ends with SIGHUP, or with this code of its own, when the guest reboots. */
+const REBOOT_CODES = [129, 133];
 
 /** Seconds that a clean stop may take before the power is cut. */
 const STOP_SECONDS = 20;
@@ -45,11 +42,11 @@ export class Machines implements MachineBackend {
   readonly #docker: Docker;
   readonly #image: string;
   readonly #facts: HostFacts;
-  readonly #runsUserData: boolean;
+  readonly #hasCloudInit: boolean;
 
-  /** Without `runsUserData`, machines only get the keys in it. */
-  constructor(docker: Docker, image: string, facts: HostFacts, { runsUserData = false } = {}) {
-    this.#runsUserData = runsUserData;
+  /** Without cloud-init in the image, machines only get the keys in their user data. */
+  constructor(docker: Docker, image: string, facts: HostFacts, { hasCloudInit = false } = {}) {
+    this.#hasCloudInit = hasCloudInit;
     this.#docker = docker;
     this.#image = image;
     this.disks = new LabDisks(image);
@@ -57,11 +54,8 @@ export class Machines implements MachineBackend {
   }
 
   /** Creates and starts a machine without a network link. Returns its network namespace. */
-  async create(
-    machine: string,
-    hostname: string,
-    { user, authorizedKeys, hostKey, snapshot, userData }: FirstBoot,
-  ): Promise<Namespace> {
+  async create(machine: string, hostname: string, boot: FirstBoot): Promise<Namespace> {
+    const { user, authorizedKeys, hostKey, snapshot } = boot;
     const order = {
       cluster: 'lab',
       clusterId: 'lab',
@@ -84,9 +78,10 @@ export class Machines implements MachineBackend {
       ...spec,
       name: name(machine),
       Hostname: hostname,
-      Cmd: this.#runsUserData && userData ? bootWith(userData, machine) : ['/usr/local/sbin/lab-boot'],
+      Cmd: ['/usr/local/sbin/lab-boot'],
       ...(snapshot && { Image: `${SNAPSHOTS}:${snapshot}`, Cmd: ['/bin/sh', '-c', NEW_INSTANCE, machine] }),
       Env: ['container=docker', `LOGIN=${user}`, `LOGINS=${authorizedKeys.join('\n')}`, `HOST_KEY=${hostKey ?? ''}`],
+      ...(this.#hasCloudInit && cloudInitBoot(machine, hostname, boot)),
       Labels: { [LABEL]: machine },
       // A cloud's DNS resolves its machines' host names, but the lab's DNS resolves only internet names.
       HostConfig: {
@@ -109,6 +104,12 @@ export class Machines implements MachineBackend {
     const container = this.#docker.getContainer(name(machine));
     await container.start();
     return this.#namespace(container);
+  }
+
+  /** Resolves when the machine has stopped, with whether its guest has asked for a reboot. */
+  async rebooted(machine: string): Promise<boolean> {
+    const { StatusCode } = await this.#docker.getContainer(name(machine)).wait();
+    return REBOOT_CODES.includes(StatusCode);
   }
 
   /** Stops a machine gracefully or by cutting its power. */
