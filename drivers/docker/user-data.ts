@@ -73,6 +73,7 @@ function writeFile({ path, content, encoding, permissions, owner, append }: v.In
   if (/^gz/i.test(encoding)) pipeline.push('base64 -di', 'gunzip');
 
   return commandLines([
+    'set -e',
     `mkdir -p "$(dirname ${file})"`,
     `${[...new Set(pipeline)].join(' | ')} ${append ? '>>' : '>'}${file}`,
     ['chown', owner, path],
@@ -87,6 +88,10 @@ function installPackages(packages: readonly (string | string[])[]): string {
   return `apt-get update -q\nDEBIAN_FRONTEND=noninteractive apt-get install -qy ${names}\n`;
 }
 
+/** As in cloud-init, an `exit` only ends its own module, and a module fails if its last command does. */
+const runModule = (name: string, script: string): string =>
+  script === '' ? '' : `(\n${script}) >>/var/log/cloud-init-output.log 2>&1\n[ $? = 0 ] || failed ${name}\n`;
+
 /** `instance` differs from that of any machine whose snapshot this one boots from. Throws `config`. */
 export function translateUserData(userData: string, instance: string): Boot {
   const config = parse(mappingOf(userData));
@@ -97,10 +102,13 @@ export function translateUserData(userData: string, instance: string): Boot {
     instance,
     private_key: config.ssh_keys?.ed25519_private ?? '',
     public_key: config.ssh_keys?.ed25519_public ?? '',
-    // As in cloud-init, an `exit` only ends its own list of commands.
-    every_boot: `(\n:\n${commandLines(config.bootcmd)})\n`,
-    first_boot: write('early'),
-    last_stage: installPackages(config.packages) + write('late') + commandLines(config.runcmd),
+    every_boot: runModule('bootcmd', commandLines(config.bootcmd)),
+    first_boot: runModule('write_files', write('early')),
+    last_stage:
+      runModule('package_update_upgrade_install', installPackages(config.packages)) +
+      runModule('write_files_deferred', write('late')) +
+      runModule('scripts_user', commandLines(config.runcmd)),
+    keys: commandLines(Object.keys(config).map((key) => `${key}:`)),
   });
   return { script, authorizedKeys: config.ssh_authorized_keys };
 }

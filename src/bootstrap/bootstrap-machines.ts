@@ -92,6 +92,8 @@ export interface BootstrapOrder {
   readonly grants?: Grants | undefined;
   /** Engines may be restarted where `engine_config` wants it; one machine after another then. */
   readonly restartEngine?: boolean | undefined;
+  /** Whether the machine boots with the user's `cloud_init` file, which may install and start Docker. */
+  readonly hasFirstBoot?: ((machine: Machine) => boolean) | undefined;
   /** What another machine of the cluster says of the host it stands on. Default: it is gone. */
   readonly hostOf?: ((machine: string) => Promise<OtherHost>) | undefined;
   readonly now?: (() => number) | undefined;
@@ -297,6 +299,9 @@ async function runtimeFor(
   return { sha256: working === (await runtimeDigest(facts.arch)) ? working : pinned };
 }
 
+/** A restart of an engine interrupts nothing before the machine has an agent or a container. */
+const hasNewEngine = ({ agentOf, host }: Facts): boolean => agentOf === null && host?.engine.isEmpty === true;
+
 /** What each machine shall be. What is the same for all is made once. */
 async function wishes(order: BootstrapOrder): Promise<(machine: Machine, facts: Facts) => Promise<DesiredState>> {
   const { cluster, engineOf } = order;
@@ -325,7 +330,7 @@ async function wishes(order: BootstrapOrder): Promise<(machine: Machine, facts: 
       delivery: local ? 'link' : 'send',
       runtime: await runtimeFor(machine, facts, order, local),
       standing: await order.standingOf(machine),
-      mayRestart: order.restartEngine ?? false,
+      mayRestart: order.restartEngine === true || (order.hasFirstBoot?.(machine) === true && hasNewEngine(facts)),
       forgets: null,
       renew: order.renew ?? false,
       nowMs: now(),

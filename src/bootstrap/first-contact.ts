@@ -5,7 +5,9 @@
  */
 import { BeltError, cmd } from '../errors.ts';
 import type { HostKeyRecord } from '../state/state.ts';
+import type { SshConnection } from '../ssh/client.ts';
 import { parseHostKey } from '../ssh/host-key.ts';
+import { INJECTED_COMMENT } from '../ssh/key-pair.ts';
 import { type Login, openShell, type Streams } from './login.ts';
 import { renderShell } from '../files/template.ts';
 
@@ -61,4 +63,10 @@ export async function takeOwnKey(order: OwnKeyOrder): Promise<void> {
   } finally {
     conversation.close();
   }
+}
+
+/** Whether the machine has the temporary host key of its user data. cloud-init installs it with its comment. */
+export async function hasInjectedKey(connection: SshConnection, signal: AbortSignal): Promise<boolean> {
+  const { stdout } = await connection.exec(`cat ${FOLDER}/ssh_host_ed25519_key.pub`, { signal, timeoutMs: KEY_MS });
+  return stdout.split('\n').some((line) => line.trim().endsWith(` ${INJECTED_COMMENT}`));
 }

@@ -52,6 +52,8 @@ export interface Preparation {
   readonly engine: EngineSpec;
   /** Null if machines cannot download Node.js. */
   readonly registry: string | null;
+  /** Whether the user's own first boot may end with a reboot, which would interrupt the package manager. */
+  readonly mayReboot?: boolean;
   /** Default: the pinned runtime. */
   readonly runtimeOf?: (arch: string) => PinnedRuntime;
 }
@@ -85,7 +87,15 @@ export function preparationScript(preparation: Preparation): string {
   };
 
   const definitions = Object.entries(functions).map(([name, body]) => `${name}() {\n${body || ':\n'}}\n`);
-  return [renderShell('bootstrap/second-shell.sh'), ...definitions, renderShell('bootstrap/preparation.sh')].join('');
+  const guard = preparation.mayReboot
+    ? renderShell('system/first-boot.sh') + renderShell('bootstrap/unless-rebooting.sh')
+    : '';
+  return [
+    guard,
+    renderShell('bootstrap/second-shell.sh'),
+    ...definitions,
+    renderShell('bootstrap/preparation.sh'),
+  ].join('');
 }
 
 /** A script reads its payload from standard input, which in a bootstrap is the SSH channel. */

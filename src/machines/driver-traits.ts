@@ -57,3 +57,6 @@ const TRAITS = new Map<unknown, DriverTraits>(
 export const traitsOf = (driver: string | null | undefined): DriverTraits => TRAITS.get(driver) ?? DEFAULTS;
 
 export const usesOwnServers = (driver: string | null | undefined): boolean => !traitsOf(driver).managesMachines;
+
+/** Whether belt creates the driver's machines, and may give them user data. */
+export const runsUserData = (driver: string): boolean => driver !== 'local' && !usesOwnServers(driver);

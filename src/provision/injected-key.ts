@@ -1,5 +1,5 @@
 /** The temporary host key that authenticates a first connection. src/bootstrap/first-contact.ts then replaces it. */
-import { generateSshKeyPair } from '../ssh/key-pair.ts';
+import { generateSshKeyPair, INJECTED_COMMENT } from '../ssh/key-pair.ts';
 import { renderFile } from '../files/template.ts';
 
 /** The temporary host key for the machines of one create request. */
@@ -15,7 +15,7 @@ export interface InjectedKey {
  * `preparation` is a shell command that runs once, early in the first boot.
  */
 export function createInjectedKey(logins: readonly string[], preparation?: string): InjectedKey {
-  const { privateKey, publicKey } = generateSshKeyPair('throw-away');
+  const { privateKey, publicKey } = generateSshKeyPair(INJECTED_COMMENT);
   // A JSON string is valid YAML, with line breaks escaped as \n.
   const variables = {
     private_key: JSON.stringify(privateKey),

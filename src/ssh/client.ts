@@ -22,6 +22,7 @@ import {
 } from './channel.ts';
 import { LoginRecord } from './login-record.ts';
 import type { Login } from './logins.ts';
+import { ALGORITHMS } from './algorithms.ts';
 import { hostKeyAlgorithms, HostKeyCheck, hostKeyOf, type HostKey, type HostKeyPolicy } from './host-key.ts';
 import { dialSsh } from './dial.ts';
 
@@ -77,27 +78,6 @@ export interface SshConnection extends AsyncDisposable {
   /** Ends the connection; running commands of it fail with `unreachable`. */
   close(): Promise<void>;
 }
-
-const ALGORITHMS = {
-  kex: [
-    'curve25519-sha256',
-    'curve25519-sha256@libssh.org',
-    'ecdh-sha2-nistp256',
-    'ecdh-sha2-nistp384',
-    'ecdh-sha2-nistp521',
-    'diffie-hellman-group14-sha256',
-    'diffie-hellman-group16-sha512',
-  ],
-  cipher: [
-    'aes128-gcm@openssh.com',
-    'aes256-gcm@openssh.com',
-    'chacha20-poly1305@openssh.com',
-    'aes128-ctr',
-    'aes256-ctr',
-  ],
-  hmac: ['hmac-sha2-256-etm@openssh.com', 'hmac-sha2-512-etm@openssh.com', 'hmac-sha2-256', 'hmac-sha2-512'],
-  compress: ['none'],
-} as const;
 
 /** How long a closing connection waits for the other side, milliseconds. */
 const GOODBYE_MS = 1_000;

@@ -84,6 +84,9 @@ export function connectError(error: unknown, context: ConnectContext): BeltError
   });
 }
 
+/** The reason of an `unreachable` error while a machine boots or shuts down. */
+export const NO_LOGIN = 'nologin';
+
 /** The server let itself be asked and said no. */
 function loginError(error: unknown, where: string, { machine, host, port, user, keyFile, seen }: ConnectContext) {
   const login = cmd`ssh -p ${port} ${user}@${host}`;
@@ -91,6 +94,15 @@ function loginError(error: unknown, where: string, { machine, host, port, user, 
   const others = (methods ?? []).filter((method) => method !== 'publickey');
   const refused = (message: string, hint: HintInput, retryable: boolean): BeltError =>
     new BeltError('ssh_auth', `${message}${lastWords(seen)}`, { machine, cause: error, retryable, hint });
+  // pam_nologin turns every user but root away during a boot or a shutdown, whatever the key.
+  if (/System is (booting up|going down)/.test(seen?.banner ?? ''))
+    return new BeltError('unreachable', `${where} does not accept logins yet${lastWords(seen)}`, {
+      machine,
+      cause: error,
+      reason: NO_LOGIN,
+      retryable: true,
+      hint: { rerun: true },
+    });
   if (partial)
     return refused(
       `${where} accepted the SSH key for user ${user} but also requires ${nameMethods(others)}, and belt only supports keys`,

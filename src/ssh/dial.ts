@@ -145,7 +145,7 @@ export async function connectOnce(
 }
 
 /** The history is only a hint, so no failure to read or write it is reported. */
-function historyFile(endpoint: string): string {
+export function historyFile(endpoint: string): string {
   const folder = path.join(tmpdir(), `belt-${process.getuid?.() ?? 0}`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   requireOwnFolder(folder);

@@ -62,3 +62,6 @@ function field(value: string | Buffer): Buffer {
   length.writeUInt32BE(bytes.length);
   return Buffer.concat([length, bytes]);
 }
+
+/** The comment of a temporary host key, by which belt recognizes it on a machine. */
+export const INJECTED_COMMENT = 'throw-away';

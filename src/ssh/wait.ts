@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { waitingFor } from '../concurrency/trace.ts';
 import { BeltError, isBeltError } from '../errors.ts';
 import { connectSsh, type SshConnectOptions, type SshConnection } from './client.ts';
+import { NO_LOGIN } from './connect-error.ts';
 import { QUIET_MS } from './dial.ts';
 
 export type NextAttempt =
@@ -39,6 +40,7 @@ export function nextAttempt(
     /** How often the key was refused, this time among them. */
     refusals: number;
     mayLackKey: boolean;
+    mayBeLimited?: boolean | undefined;
   },
   chance: number,
 ): NextAttempt {
@@ -47,12 +49,12 @@ export function nextAttempt(
   const isKey = error.code === 'ssh_auth';
   if (isKey && !mayLackKey) return { retry: false, error };
   if (elapsedMs >= budgetMs) return { retry: false, error: gaveUp(error, elapsedMs, machine) };
-  if (isKey) {
+  if (isKey || error.reason === NO_LOGIN) {
     const delayMs = Math.min(MAX_KEY_DELAY_MS, FIRST_KEY_DELAY_MS * 2 ** Math.min(refusals - 1, 20));
     return { retry: true, delayMs: Math.min(delayMs, Math.max(0, budgetMs - elapsedMs)) };
   }
   // Each further attempt would keep a rate limit engaged. A machine that has just been created has none yet.
-  if (error.reason === 'ECONNREFUSED' && !mayLackKey && elapsedMs >= RESTART_MS)
+  if (error.reason === 'ECONNREFUSED' && (!mayLackKey || state.mayBeLimited) && elapsedMs >= RESTART_MS)
     return { retry: true, delayMs: Math.min(QUIET_MS, budgetMs - elapsedMs) };
 
   const ceiling = Math.min(MAX_DELAY_MS, FIRST_DELAY_MS * 2 ** Math.min(attempt - 1, 20));
@@ -66,6 +68,8 @@ export interface WaitForSshOptions extends SshConnectOptions {
   readonly budgetMs: number;
   /** Whether the machine may still be without our key, being young: then a refused key is waited for too. */
   readonly mayLackKey: boolean;
+  /** Whether even a new machine may limit the rate of connections, because its first boot can enable a firewall. */
+  readonly mayBeLimited?: boolean | undefined;
   /** Called before each wait, so that a progress line can say why. */
   readonly onRetry?: ((error: BeltError, delayMs: number) => void) | undefined;
 }
@@ -82,10 +86,11 @@ export async function waitForSsh({ connect = connectSsh, ...options }: WaitForSs
     } catch (error) {
       if (!isBeltError(error)) throw error;
       const machine = options.machine ?? options.host;
-      if (error.code === 'ssh_auth') refusals += 1;
-      const { budgetMs, mayLackKey } = options;
+      if (error.code === 'ssh_auth' || error.reason === NO_LOGIN) refusals += 1;
+      const { budgetMs, mayLackKey, mayBeLimited } = options;
       const elapsedMs = performance.now() - began;
-      const next = nextAttempt({ error, attempt, elapsedMs, budgetMs, machine, refusals, mayLackKey }, Math.random());
+      const state = { error, attempt, elapsedMs, budgetMs, machine, refusals, mayLackKey, mayBeLimited };
+      const next = nextAttempt(state, Math.random());
       if (!next.retry) throw next.error;
       options.onRetry?.(error, next.delayMs);
       await sleep(next.delayMs, undefined, { signal: options.signal }).catch(() => {

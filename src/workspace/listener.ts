@@ -75,6 +75,7 @@ export const EVENTS = {
   own_address: 'note',
   engine_missing: 'note',
   engine_version: 'warning',
+  bootstrap_note: 'warning',
   engine_config_skipped: 'warning',
   line_completed: 'note',
   another_swarm: 'warning',

@@ -28,9 +28,9 @@ import { isSameMachine } from '../machines/identity.ts';
 import { refreshInventory } from './inventory/refresh.ts';
 import { warnOfDuration } from './duration.ts';
 import { openSwarm, withRecordedSwarm } from './open-swarm.ts';
-import { warnOfFailedPreparation } from './preparation-errors.ts';
+import { reportBootstraps } from './bootstrap-warnings.ts';
+import { cloudInitFile } from './cloud-init-file.ts';
 import { resticSourceOf } from './restic-source.ts';
-import { warnOfSkippedConfig } from './skipped-engine-config.ts';
 import { discardFutureAuthority } from './future-authority.ts';
 
 /** Machines worked on at once over SSH or TLS, where the configuration says nothing. */
@@ -140,6 +140,7 @@ export async function withSwarmAccess<T>(
   };
   const wish = await engineSpec(ctx);
   const routes = await routesOf(ctx);
+  const cloudInit = cloudInitFile(ctx, settings);
   const asked = ctx.cluster();
   if (!asked.exists) throw noCluster(asked);
   await requireFactConsent(ctx, { except: 'cloud_init' });
@@ -157,7 +158,10 @@ export async function withSwarmAccess<T>(
     const authority = readAuthority(files, ctx.ports.env[CA_PASSPHRASE] || undefined);
     const roots = readRoots(files).join('');
     const swarm = openSwarm(ctx, files, store.state, settings, routes);
-    const connections = new MachineConnections(waysTo(ctx, open, routes, () => readSshKey(files)));
+    const connections = new MachineConnections({
+      ...waysTo(ctx, open, routes, () => readSshKey(files)),
+      hasCloudInit: cloudInit !== undefined,
+    });
     try {
       return await act(
         {
@@ -170,15 +174,13 @@ export async function withSwarmAccess<T>(
           engineOf: (machine) => engineOf(machine, wish),
           resticSource: () => resticSourceOf(ctx),
           renameHosts: top.rename_hosts?.value === true,
+          cloudInit,
           grants: ctx.grants,
           now: ctx.ports.now,
           signal: ctx.signal,
           limit,
           prepared: ctx.choice.prepared ?? new Map(),
-          onBootstrapped: (outcomes) => {
-            warnOfFailedPreparation(ctx, outcomes);
-            warnOfSkippedConfig(ctx, outcomes);
-          },
+          onBootstrapped: (outcomes) => reportBootstraps(ctx, outcomes),
           beforeJoin: () => shareControllerKeys(ctx, open),
         },
         open,

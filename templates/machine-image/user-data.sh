@@ -14,6 +14,13 @@ exec "\$@"
 END
 chmod 755 "$instance/bin/cloud-init-per"
 
+# A failed module is logged in cloud-init's words, which belt reads.
+cat >"$instance/bin/failed" <<'END'
+#!/bin/sh
+echo "[WARNING]: Running module $1 (user data) failed" | tee -a /var/log/cloud-init.log >>/var/log/cloud-init-output.log
+END
+chmod 755 "$instance/bin/failed"
+
 # stage UNIT TARGET DEPENDENCIES SCRIPT
 stage() {
   printf 'PATH=%s/bin:$PATH\n%s\n' "$instance" "$4" >"/run/user-data/$1.sh"
@@ -28,6 +35,9 @@ if mkdir "$instance/booted" 2>/dev/null; then
     (umask 077 && printf '%s\n' {{private_key}} >/etc/ssh/ssh_host_ed25519_key)
     printf '%s\n' {{public_key}} >/etc/ssh/ssh_host_ed25519_key.pub
   fi
+  mkdir -p /var/lib/cloud/instance
+  printf %s {{keys}} >/var/lib/cloud/instance/cloud-config.txt
+  rm -f /var/log/cloud-init.log /var/log/cloud-init-output.log
   early=$early{{first_boot}}
   last={{last_stage}}
   [ -z "$last" ] || stage cloud-final multi-user After=network.target "$last"

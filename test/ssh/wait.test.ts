@@ -36,6 +36,14 @@ describe('when to try again', () => {
     const refused = { ...state('unreachable', 9, 21_000), error };
     expect(nextAttempt({ ...refused, mayLackKey: false }, 0).delayMs).toBeGreaterThan(30_000);
     expect(nextAttempt(refused, 0).delayMs).toBeLessThanOrEqual(5_000);
+    expect(nextAttempt({ ...refused, mayBeLimited: true }, 0).delayMs).toBeGreaterThan(30_000);
+  });
+
+  test('waits for a machine that turns users away during its boot, also if it has accepted the key before', () => {
+    const seen = { asked: true, banner: 'System is booting up. Unprivileged users are not permitted to log in yet.' };
+    const rejection = Object.assign(new Error('failed'), { level: 'client-authentication' });
+    const error = connectError(rejection, { machine: 'node1', host: '127.0.0.1', port: 22, user: 'ops', seen });
+    expect(nextAttempt({ ...state('ssh_auth'), error, mayLackKey: false }, 0)).toEqual({ retry: true, delayMs: 2_500 });
   });
 
   test('refused keys of a whole budget never add up to a penalty of OpenSSH', () => {

@@ -11,6 +11,7 @@ export const command = defineCommand({
   options: {
     'dry-run': flag('Show the steps without changing anything'),
     'accept-new-host-key': flag('Replace the pinned SSH host keys of these machines'),
+    'accept-cloud-init': flag('Accept machines whose cloud-init has failed or is still running'),
     reset: flag('Erase the identity and Swarm state of another machine or cluster. Asks first on a manager'),
     'restart-engine': flag('Restart Docker Engine, one machine at a time, if engine_config changed'),
     runtime: text("npm tarball of the agent's Node.js runtime, for use without a registry"),
@@ -24,6 +25,8 @@ export const command = defineCommand({
       upgradesRuntime: true,
       restartEngine: args['restart-engine'],
       acceptNewHostKey: args['accept-new-host-key'],
+      acceptCloudInit: args['accept-cloud-init'],
+      printsNotes: true,
     };
     const outcomes = await bootstrapMachines(ctx, ctx.names(args.ranges), choice);
     if (!dryRun)

@@ -9,7 +9,6 @@ import { SETUP_FAILED, setupsOf } from '../../planning/groups/setup-state.ts';
 import { compressNames } from '../../range/compress.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { updateFirewalls } from '../../workspace/network/network-plan.ts';
-import { warnOfSkippedConfig } from '../../workspace/skipped-engine-config.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { bootstrapMachines } from '../machines/bootstrap-machines.ts';
 import type { GroupContext } from './context.ts';
@@ -33,7 +32,6 @@ async function bootstrapFirst({ ws }: GroupContext, joining: readonly string[]):
   // Also those in the agent cache, which goes by name and may describe an earlier machine.
   const choice = { anew: false, restartEngine: false, acceptNewHostKey: false };
   const outcomes = await bootstrapMachines(ws, joining, choice);
-  warnOfSkippedConfig(ws, outcomes);
   return outcomes.filter(({ ok }) => !ok);
 }
 

@@ -11,6 +11,7 @@ import { PLAIN_MARK, SETUP_FAILED, setupLookup, setupsOf } from '../../planning/
 import type { GroupEntry } from '../../planning/groups/specification.ts';
 import { type DeclaredGroup, groupsByMachine } from '../../planning/lifecycle/node-spec.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
+import { connectAfterFirstBoot, hasFirstBoot } from '../../swarm/client/first-boot.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { GroupState, type StoredGroups } from '../declaration/group-state.ts';
@@ -48,7 +49,7 @@ export function dueSetups({ groups, history }: StoredGroups, machines: readonly 
 /** Logs in even if the group has no setup, which pins the machine's host key. */
 export async function setUpMachine(
   ws: WorkspaceView,
-  { connections, signal, engineOf }: SwarmAccess,
+  access: SwarmAccess,
   {
     machine,
     group: { name, entry },
@@ -56,7 +57,12 @@ export async function setUpMachine(
   report: Report,
 ): Promise<SetupFailure | null> {
   const setup = setupOf(entry);
-  await using connection = await connections.connect(machine, signal);
+  const { connections, signal, engineOf } = access;
+  // A machine without a role has no bootstrap that would follow its first boot.
+  await using connection =
+    entry.role === 'none' && hasFirstBoot(access, machine)
+      ? await connectAfterFirstBoot(access, machine, { report })
+      : await connections.connect(machine, signal);
   if (setup === null) return null;
 
   if (machine.driver === 'local' && setup.packages.length > 0)

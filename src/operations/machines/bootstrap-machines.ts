@@ -21,6 +21,10 @@ interface BootstrapMachinesOptions {
   readonly restartEngine: boolean;
   /** Whether to forget the pinned host keys first. */
   readonly acceptNewHostKey: boolean;
+  /** Whether to accept machines whose cloud-init has failed, or has not ended. */
+  readonly acceptCloudInit?: boolean;
+  /** Set by a caller that prints the outcomes' notes itself. */
+  readonly printsNotes?: boolean;
   /** The path of an npm tarball with the agents' runtime. It is cached for later commands. */
   readonly runtime?: string | undefined;
   /** Also replaces the runtime and the agent of a machine that works with an older line of Node.js. */
@@ -51,7 +55,7 @@ export async function bootstrapMachines(
 async function bootstrap(
   ws: Workspace,
   names: readonly string[],
-  { acceptNewHostKey, runtime, ...options }: BootstrapMachinesOptions,
+  { acceptNewHostKey, runtime, printsNotes, ...options }: BootstrapMachinesOptions,
 ): Promise<Bootstrapped> {
   const { dryRun } = ws.choice;
   if (runtime !== undefined) await importRuntime(path.resolve(ws.ports.cwd, runtime));
@@ -65,10 +69,9 @@ async function bootstrap(
     async (access, { store }) => {
       const machines = await requireMachines(ws, ws.cluster(store), names);
 
-      // The caller reports the warnings in the outcomes.
-      const silent = { ...access, onBootstrapped: undefined };
+      const reporting = printsNotes ? { ...access, onBootstrapped: undefined } : access;
       return ws.during('bootstrap', dryRun ? 'looking' : 'bootstrap', machines.length, (report) =>
-        bootstrapAll(silent, machines, { ...options, dryRun }, report),
+        bootstrapAll(reporting, machines, { ...options, dryRun }, report),
       );
     },
     names,

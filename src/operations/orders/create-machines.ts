@@ -19,6 +19,7 @@ import { refuseIfSuperseded } from '../../workspace/generation/require-newest.ts
 import { compressNames } from '../../range/compress.ts';
 import { planNetworkForCreate, warnAboutNetwork } from '../../workspace/network/planned-network.ts';
 import { reportOptionEffects, requireFactConsent } from '../../workspace/consent.ts';
+import { cloudInitFile } from '../../workspace/cloud-init-file.ts';
 import { checkHooks, withHooks } from '../../workspace/hooks.ts';
 import { recordRules } from '../../workspace/network/network-plan.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -35,7 +36,7 @@ import {
 } from './create-cost.ts';
 import { yieldToNamesakes } from './created-twice.ts';
 import { type FailedCreate, rollBackCreate } from './roll-back-create.ts';
-import { checkUserData, cloudInitFile, userDataOf } from './user-data.ts';
+import { checkUserData, userDataOf } from './user-data.ts';
 import { isolatedListers } from '../../workspace/provider-outage.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
@@ -206,12 +207,12 @@ async function reportPrice(ws: WorkspaceView, request: ResolvedRequest, { orders
 
 async function depsOf(
   ws: WorkspaceView,
-  { driver, settings }: ResolvedRequest,
+  { driver, settings, options }: ResolvedRequest,
   { store, files, tag }: LockedCluster,
 ): Promise<CreateDeps> {
-  await checkUserData(ws, { driver, settings });
-  const file = cloudInitFile(ws, { driver, settings });
-  if (file !== null && !driver.abilities.userData)
+  await checkUserData(ws, { driver, settings, options });
+  const file = cloudInitFile(ws, settings);
+  if (file !== undefined && !driver.abilities.userData)
     ws.tell('no_cloud_init', `Ignoring ${file}, because this driver does not support cloud-init`);
   const others = driversInPlay(store.state).filter((name) => name !== driver.name);
   return {

@@ -1,6 +1,5 @@
 /** The user data of new machines, checked in the same way for `plan`, `--dry-run` and the real run. */
 import { existsSync, statSync } from 'node:fs';
-import path from 'node:path';
 
 import { DRIVERS } from '../../../drivers/registry.ts';
 import { BeltError, cmd } from '../../errors.ts';
@@ -10,27 +9,37 @@ import { PLAIN_MARK } from '../../planning/groups/setup-state.ts';
 import { createInjectedKey, type InjectedKey } from '../../provision/injected-key.ts';
 import { generateSshKeyPair } from '../../ssh/key-pair.ts';
 import { clusterFiles, clusterPublicKey } from '../../state/cluster.ts';
+import { cloudInitFile } from '../../workspace/cloud-init-file.ts';
 import { hasHook } from '../../workspace/hooks.ts';
 import { engineSpec } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { ResolvedRequest } from './create-request.ts';
 
-type Request = Pick<ResolvedRequest, 'driver' | 'settings'>;
+type Request = Pick<ResolvedRequest, 'driver' | 'settings' | 'options'>;
 /** Each call generates another temporary host key. `preparation` is a shell command. */
 type Generate = (preparation?: string) => InjectedKey;
 
-/** The path that `cloud_init` names, or null. */
-export function cloudInitFile(ws: WorkspaceView, { settings }: Request): string | null {
-  const named = settings.top.cloud_init?.value;
-  return named === undefined ? null : path.resolve(path.dirname(ws.home.folder), String(named));
+/** The user that belt logs in as, or null for the image's default user. */
+function sshUserOf({ driver, options }: Request): string | null {
+  return driver.name === 'docker' ? 'root' : ((options['ssh_user'] as string | undefined) ?? null);
 }
 
-async function mergerFor(file: string): Promise<(userData: string) => string> {
+/** Azure creates `ssh_user` itself, and every cloud gives root the keys. */
+const createsUser = (request: Request): boolean =>
+  request.driver.name !== 'azure' && (sshUserOf(request) ?? 'root') !== 'root';
+
+async function mergerFor(file: string | undefined, request: Request): Promise<(userData: string) => string> {
+  if (file === undefined && !createsUser(request)) return (userData) => userData;
+
+  const { mergeCloudInit, requireUsableCloudInit } = await import('../../provision/cloud-init.ts');
+  const sshUser = sshUserOf(request);
+  if (file === undefined) return (userData) => mergeCloudInit(userData, '#cloud-config\n', '', sshUser);
+
   if (statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
     throw new BeltError('config', `cloud_init: file ${file} not found`, { hint: cmd`belt cluster update cloud_init=` });
   const text = readUserText(file);
-  const { mergeCloudInit } = await import('../../provision/cloud-init.ts');
-  return (userData) => mergeCloudInit(userData, text, file);
+  requireUsableCloudInit(text, file, sshUser);
+  return (userData) => mergeCloudInit(userData, text, file, sshUser);
 }
 
 const extraKeys = ({ settings }: Request): string[] => (settings.top.ssh_keys?.value as string[] | undefined) ?? [];
@@ -41,8 +50,7 @@ const describeLimit = (request: Request): string =>
   `the limit of ${limitOf(request).toLocaleString('en')} bytes on ${request.driver.name}`;
 
 async function generatorFor(ws: WorkspaceView, request: Request): Promise<Generate> {
-  const file = cloudInitFile(ws, request);
-  const merge = file === null ? null : await mergerFor(file);
+  const merge = await mergerFor(cloudInitFile(ws, request.settings), request);
   const files = clusterFiles(ws.home, ws.clusterName);
   // A new cluster has no key yet. This one has the same length.
   const own = existsSync(files.sshPublicKey)
@@ -51,14 +59,14 @@ async function generatorFor(ws: WorkspaceView, request: Request): Promise<Genera
 
   return (preparation) => {
     const { hostKey, userData } = createInjectedKey([own, ...extraKeys(request)], preparation);
-    return { hostKey, userData: merge?.(userData) ?? userData };
+    return { hostKey, userData: merge(userData) };
   };
 }
 
 /** Throws `config` if the `cloud_init` file is invalid, or if the user data is too large even without the preparation. */
 export async function checkUserData(ws: WorkspaceView, request: Request): Promise<void> {
-  const file = cloudInitFile(ws, request);
-  if (!request.driver.abilities.userData || (file === null && extraKeys(request).length === 0)) return;
+  const file = cloudInitFile(ws, request.settings);
+  if (!request.driver.abilities.userData || (file === undefined && extraKeys(request).length === 0)) return;
 
   const { userData } = (await generatorFor(ws, request))();
   await DRIVERS[request.driver.name]?.ignoredUserData?.(userData);
@@ -84,8 +92,8 @@ export async function userDataOf(ws: WorkspaceView, request: ResolvedRequest): P
 
 async function warnOfIgnoredKeys(ws: WorkspaceView, request: Request, generate: Generate): Promise<void> {
   const { name } = request.driver;
-  const file = cloudInitFile(ws, request);
-  const ignored = file === null ? [] : ((await DRIVERS[name]?.ignoredUserData?.(generate().userData)) ?? []);
+  const file = cloudInitFile(ws, request.settings);
+  const ignored = file === undefined ? [] : ((await DRIVERS[name]?.ignoredUserData?.(generate().userData)) ?? []);
   if (ignored.length > 0)
     ws.tell('no_cloud_init', `Ignoring ${ignored.join(', ')} in ${file}, which the ${name} driver does not support`);
 }
@@ -104,7 +112,8 @@ async function preparationFor(ws: WorkspaceView, { settings, ask }: ResolvedRequ
   const secret = secretSetting(engine);
   if (secret !== null) return reportSkipped(ws, `${secret} may contain a secret, which user data would expose`);
 
-  return preparationCommand({ engine, registry: await npmRegistry() });
+  const mayReboot = settings.top.cloud_init !== undefined;
+  return preparationCommand({ engine, registry: await npmRegistry(), mayReboot });
 }
 
 function reportSkipped(ws: WorkspaceView, reason: string): undefined {

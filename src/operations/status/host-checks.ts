@@ -4,6 +4,7 @@ import { warning } from '../../planning/problems/problem.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
 import { readEngineHealths } from '../images/problems.ts';
+import { CLOUD_INIT_CHECK } from './cloud-init-check.ts';
 
 const logLimitCheck: ProblemCheck = {
   scopes: ['unlimited-logs'],
@@ -18,4 +19,4 @@ const logLimitCheck: ProblemCheck = {
   },
 };
 
-export const HOST_CHECKS: readonly ProblemCheck[] = [logLimitCheck];
+export const HOST_CHECKS: readonly ProblemCheck[] = [logLimitCheck, CLOUD_INIT_CHECK];

@@ -7,7 +7,7 @@ import { cmd } from '../../hint.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { type Problem, warning } from '../../planning/problems/problem.ts';
 import { compressNames } from '../../range/compress.ts';
-import type { MachineConnections } from '../../swarm/client/machine-connections.ts';
+import { checkConnections } from '../../workspace/check-connections.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 
 const SCOPE = 'engine-update';
@@ -41,25 +41,6 @@ async function machinesToAsk({ swarm }: CheckContext): Promise<Machine[]> {
     .slice(0, LIMITS.nodes);
 }
 
-/** A check changes nothing, so it pins no host key, and waits for no machine to boot. */
-async function connectionsOf({ ws, files }: CheckContext): Promise<Pick<MachineConnections, 'connect'>> {
-  const { MachineConnections } = await import('../../swarm/client/machine-connections.ts');
-  const { readSshKey } = await import('../../workspace/access/ssh-key.ts');
-  const routes = await (await import('../../workspace/access/routes.ts')).routesOf(ws);
-  const { state } = ws.cluster();
-
-  const connections = new MachineConnections({
-    keyFile: files.sshKey,
-    readKey: () => readSshKey(files),
-    inventory: () => state,
-    now: ws.ports.now,
-    logIn: (machine, options) => routes.logIn(machine, options),
-    pin: () => Promise.resolve(),
-    keepsInjectedKey: true,
-  });
-  return { connect: (machine, signal) => connections.connect(machine, signal, 0) };
-}
-
 export const ENGINE_UPDATE_CHECK: ProblemCheck = {
   scopes: [SCOPE],
   isThorough: true,
@@ -70,7 +51,7 @@ export const ENGINE_UPDATE_CHECK: ProblemCheck = {
     if (machines.length === 0) return { problems: [] };
 
     const { runScript } = await import('../../swarm/client/machine-script.ts');
-    const access = { connections: await connectionsOf(context), signal: ws.signal };
+    const access = { connections: await checkConnections(context), signal: ws.signal };
     const request = {
       script: renderShell('system/engine-updates.sh'),
       ms: LIMITS.timeoutMs,

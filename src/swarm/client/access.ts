@@ -22,6 +22,8 @@ export interface SwarmAccess {
   readonly resticSource: () => Promise<ResticSource>;
   /** Whether to set the hostname of existing hosts to their machine name. */
   readonly renameHosts?: boolean | undefined;
+  /** The path of the user's `cloud_init` file. */
+  readonly cloudInit?: string | undefined;
   readonly grants: Grants;
   readonly now: () => number;
   readonly signal: AbortSignal;

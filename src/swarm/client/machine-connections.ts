@@ -2,8 +2,8 @@
  * SSH connections to the cluster's machines: the cluster's key, host keys pinned as they are seen, a budget for
  * machines that are still booting.
  */
-import { traitsOf, usesOwnServers } from '../../machines/driver-traits.ts';
-import { takeOwnKey } from '../../bootstrap/first-contact.ts';
+import { runsUserData, traitsOf, usesOwnServers } from '../../machines/driver-traits.ts';
+import { hasInjectedKey, takeOwnKey } from '../../bootstrap/first-contact.ts';
 import { operatorAddress } from '../../planning/network/reach.ts';
 import { newerAtAddress } from '../../planning/machines/reused-address.ts';
 import { BeltError, isBeltError, cmd } from '../../errors.ts';
@@ -36,6 +36,8 @@ export interface ConnectionsOptions {
   readonly keepsInjectedKey?: boolean;
   /** Fails at the first rejection of the key, even on a new machine that could still be waiting for its keys. */
   readonly isRejectionFinal?: boolean;
+  /** Whether the cluster has a `cloud_init` file, which may enable a firewall on new machines. */
+  readonly hasCloudInit?: boolean;
   /** Called where a key is believed because it is the first. */
   readonly onFirstSight?: ((machine: Machine, key: HostKey) => void) | undefined;
   /** Called each time a machine is waited for, with the longest time that takes, milliseconds. */
@@ -77,6 +79,8 @@ export interface MachineLogin {
   /** How long a machine may take to let us in, ms; one that is off is tried once. */
   readonly budgetMs: number;
   readonly isRejectionFinal: boolean;
+  readonly mayBeLimited: boolean;
+  readonly forceLogin: boolean;
   /** Unix time, ms. */
   readonly nowMs: number;
   readonly onRetry: (error: BeltError) => void;
@@ -125,6 +129,8 @@ async function openMachine(machine: Machine, login: MachineLogin): Promise<SshCo
       signal,
       budgetMs: isOff ? 0 : budgetMs,
       mayLackKey: isYoung && !login.isRejectionFinal,
+      mayBeLimited: login.mayBeLimited,
+      forceLogin: login.forceLogin,
       hostKey: known === null ? 'first-sight' : { pinned: known.keys },
       onRetry,
     });
@@ -191,8 +197,9 @@ export class MachineConnections {
     machine: Machine,
     signal: AbortSignal,
     budgetMs: number = machine.driver === 'local' ? BUDGET_MS.local : BUDGET_MS.other,
+    { forceLogin = false } = {},
   ): Promise<{ readonly connection: SshConnection; readonly pinned?: Promise<void> }> {
-    const { keyFile, readKey, inventory, pin, now, logIn, onFirstSight, onRetry } = this.#options;
+    const { keyFile, readKey, inventory, now, logIn, onRetry } = this.#options;
     this.#key ??= readKey();
     // The pinned keys are about to change.
     await this.#replacing.get(machine.name)?.catch(() => undefined);
@@ -210,6 +217,8 @@ export class MachineConnections {
       signal,
       budgetMs,
       isRejectionFinal: this.#options.isRejectionFinal === true,
+      mayBeLimited: this.#options.hasCloudInit === true,
+      forceLogin,
       nowMs: now(),
       onRetry: (error) => onRetry?.(error, budgetMs),
     };
@@ -225,21 +234,33 @@ export class MachineConnections {
       requireNotReplaced(machine, inventory().machines[machine.name]);
       throw error;
     });
-    if (known === null) {
-      onFirstSight?.(machine, connection.hostKey);
-      await pin(machine.name, {
-        keys: [connection.hostKey.openssh],
-        source: 'first-sight',
-        pinnedAt: new Date(now()).toISOString(),
-      });
-    }
-    const replacesKey = known?.source === 'injected' && this.#options.keepsInjectedKey !== true;
+    const record = known ?? (await this.#pinFirstKey(machine, connection, signal));
+    const replacesKey = record.source === 'injected' && this.#options.keepsInjectedKey !== true;
     if (!replacesKey) return { connection };
 
-    const pinned = this.#replaceKey(machine, connection, known.keys, signal);
+    const pinned = this.#replaceKey(machine, connection, record.keys, signal);
     this.#replacing.set(machine.name, pinned);
     pinned.catch(() => undefined);
     return { connection, pinned };
+  }
+
+  /** A cloud can repeat the first boot, as in a rebuild. The machine then has its order's temporary host key again. */
+  async #pinFirstKey(machine: Machine, connection: SshConnection, signal: AbortSignal): Promise<HostKeyRecord> {
+    const { pin, now, onFirstSight } = this.#options;
+    try {
+      const isInjected = runsUserData(machine.driver) && (await hasInjectedKey(connection, signal));
+      const record: HostKeyRecord = {
+        keys: [connection.hostKey.openssh],
+        source: isInjected ? 'injected' : 'first-sight',
+        pinnedAt: new Date(now()).toISOString(),
+      };
+      onFirstSight?.(machine, connection.hostKey);
+      await pin(machine.name, record);
+      return record;
+    } catch (error) {
+      await connection.close();
+      throw error;
+    }
   }
 
   #replaceKey(

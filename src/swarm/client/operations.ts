@@ -13,12 +13,16 @@ import type { Report } from '../../machines/progress.ts';
 import { readRecordedIdentities } from './machine-status.ts';
 import type { Swarm } from './swarm.ts';
 import type { SwarmAccess } from './access.ts';
+import { connectAfterFirstBoot, hasFirstBoot } from './first-boot.ts';
 import { recordBootstrapped } from './record-bootstrap.ts';
 import { failureLines } from '../../machines/outcome-error.ts';
 import { clockGuard } from './clock-guard.ts';
 import { requireCorrectClock } from './clocks.ts';
 
-export type BootstrapChoice = Pick<BootstrapOrder, 'dryRun' | 'renew' | 'only' | 'anew' | 'restartEngine'>;
+export type BootstrapChoice = Pick<BootstrapOrder, 'dryRun' | 'renew' | 'only' | 'anew' | 'restartEngine'> & {
+  /** Accepts machines whose cloud-init has failed, or has not ended. */
+  readonly acceptCloudInit?: boolean | undefined;
+};
 
 /** Puts agent and certificates on machines, and remembers whose keys they have. Outcomes in the machines' order. */
 export async function bootstrapAll(
@@ -38,7 +42,7 @@ export async function bootstrapAll(
   if (renews) await requireCorrectClock(swarm, access.now);
   const standings = await readRecordedIdentities(swarm, renews);
   const install = access.agents?.install ?? executeBootstrap;
-  const outcomes = await install({ ...bootstrapOrder(access, standings, report), machines, ...choice });
+  const outcomes = await install({ ...bootstrapOrder(access, standings, report, choice), machines, ...choice });
   await recordBootstrapped(access, outcomes, { dryRun: choice.dryRun });
   return outcomes;
 }
@@ -48,6 +52,7 @@ export function bootstrapOrder(
   access: SwarmAccess,
   standings: (machine: string) => RecordedIdentity | Promise<RecordedIdentity>,
   report: Report,
+  { acceptCloudInit, dryRun }: BootstrapChoice = {},
 ): Omit<BootstrapOrder, 'machines'> {
   const { connections, cluster, authority, roots, signal, now, limit, engineOf, renameHosts } = access;
   return {
@@ -62,9 +67,13 @@ export function bootstrapOrder(
     now,
     limit,
     connect: async (machine) => {
-      const { connection, pinned } = await connections.connectAtOnce(machine, signal);
+      const firstBoot = { accepts: acceptCloudInit, dryRun, report };
+      const { connection, pinned } = hasFirstBoot(access, machine)
+        ? { connection: await connectAfterFirstBoot(access, machine, firstBoot), pinned: undefined }
+        : await connections.connectAtOnce(machine, signal);
       return { stream: (command) => connection.stream(command), close: () => connection.close(), pinned };
     },
+    hasFirstBoot: (machine) => hasFirstBoot(access, machine),
     hostOf: (name) => hostOf(access, name),
     report,
   };

@@ -10,7 +10,7 @@ import { once } from 'node:events';
 import { connect as connectTcp } from 'node:net';
 import type { Duplex } from 'node:stream';
 
-import { usesOwnServers } from '../../machines/driver-traits.ts';
+import { runsUserData, usesOwnServers } from '../../machines/driver-traits.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 import { isSameMachine, machineUid } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -23,6 +23,7 @@ import type { Dial } from '../../provision/driver.ts';
 import type { SshConnection, SshConnectOptions } from '../../ssh/client.ts';
 import type { DialOptions } from '../../ssh/dial.ts';
 import type { ClusterState } from '../../state/state.ts';
+import { cloudInitFile } from '../cloud-init-file.ts';
 import { networkSettings } from '../network/network-settings.ts';
 import type { RouteContext } from './route-context.ts';
 import type { Tunnel } from './tunnel.ts';
@@ -159,7 +160,12 @@ export class Routes {
     const dialTarget = (): Promise<Duplex> => (via ?? ((to, port) => dialSsh(to, port, own)))(target.host, target.port);
     // A cloud can give the address of a destroyed machine to its successor, which a dead login would delay.
     const route = routeKey([...hops, target]) + (usesOwnServers(machine.driver) ? '' : ` ${machineUid(machine)}`);
-    return connectShared({ ...options, host: target.host }, { route, endpoint: machine.id, dial: dialTarget });
+    const connect = (): Promise<SshConnection> =>
+      connectShared({ ...options, host: target.host }, { route, endpoint: machine.id, dial: dialTarget });
+
+    const cloudInit = runsUserData(machine.driver) ? cloudInitFile(this.#ws, await this.#ws.settings()) : undefined;
+    if (cloudInit === undefined) return connect();
+    return (await import('./rejected-logins.ts')).logInWithoutBan(machine, cloudInit, options, connect);
   };
 
   /** The logins that precede a machine's own, and how the last of them dials it. */

@@ -1,0 +1,84 @@
+/**
+ * Keeps belt's logins from getting the operator banned by a tool that `cloud_init` installs, such as fail2ban. Such tools
+ * count rejected logins over ten minutes, and common settings ban at the third. The count spans all commands of this user.
+ */
+import { hash } from 'node:crypto';
+import { appendFileSync, readFileSync, rmSync } from 'node:fs';
+
+import { BeltError, cmd, isBeltError } from '../../errors.ts';
+import { machineUid } from '../../machines/identity.ts';
+import type { Machine } from '../../machines/machine.ts';
+import { privateKeyOf, type SshConnection, type SshConnectOptions } from '../../ssh/client.ts';
+import { historyFile } from '../../ssh/dial.ts';
+
+const WINDOW_MS = 600_000;
+const REJECTIONS_MAX = 2;
+
+export interface Rejection {
+  readonly at: number;
+  /** Identifies the user and the key. */
+  readonly login: string;
+}
+
+/** When the login may be tried again, or null for now. One that was never rejected may be the remedy. Pure. */
+export function blockedUntil(rejections: readonly Rejection[], login: string, now: number): number | null {
+  const recent = rejections.filter(({ at }) => at <= now && now - at < WINDOW_MS);
+  if (recent.length < REJECTIONS_MAX || !recent.some((one) => one.login === login)) return null;
+  return (recent.at(-REJECTIONS_MAX)?.at ?? now) + WINDOW_MS;
+}
+
+function readIfPresent(file: string): string | null {
+  try {
+    return readFileSync(file, 'utf8');
+  } catch {
+    return null;
+  }
+}
+
+function readRejections(file: string): Rejection[] {
+  const lines = readIfPresent(file)?.split('\n') ?? [];
+  return lines.map((line) => line.split(' ')).map(([at, login = '']) => ({ at: Number(at), login }));
+}
+
+/** A folder without the file cannot rule it out. */
+const mayBan = (cloudInit: string): boolean =>
+  /fail2ban|sshguard|crowdsec/i.test(readIfPresent(cloudInit) ?? 'fail2ban');
+
+/** Makes one attempt, unless it could cause a ban. A rejection names `cloudInit`, the path of the user's file. */
+export async function logInWithoutBan(
+  machine: Machine,
+  cloudInit: string,
+  options: SshConnectOptions,
+  logIn: () => Promise<SshConnection>,
+): Promise<SshConnection> {
+  const file = historyFile(`rejections ${machineUid(machine)} ${machine.createdAt}`);
+  const login = hash('sha256', `${options.user} ${privateKeyOf(options).publicKey}`).slice(0, 16);
+  const rejected = (message: string, { retryable }: { retryable: boolean }): BeltError =>
+    new BeltError('ssh_auth', `${message}. cloud_init (${cloudInit}) may have closed that login`, {
+      machine: machine.name,
+      retryable,
+      hint: {
+        commands: [cmd`belt cluster update ssh_user=<user>`],
+        text: 'Set ssh_user to a login that the file allows.',
+      },
+    });
+
+  const rejections = readRejections(file);
+  const until = blockedUntil(rejections, login, Date.now());
+  if (until !== null) {
+    const wait = `belt waits ${Math.ceil((until - Date.now()) / 60_000)} min before it tries again, to avoid a ban`;
+    throw rejected(`${machine.name} has rejected the SSH key for user ${options.user}. ${wait}`, { retryable: false });
+  }
+
+  try {
+    const connection = await logIn();
+    if (rejections.some((one) => one.login === login)) rmSync(file, { force: true });
+    return connection;
+  } catch (error) {
+    if (!isBeltError(error, 'ssh_auth')) throw error;
+
+    const counts = mayBan(cloudInit);
+    if (counts) appendFileSync(file, `${Date.now()} ${login}\n`);
+    throw rejected(error.message, { retryable: error.retryable && !counts });
+  }
+}
