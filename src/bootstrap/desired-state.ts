@@ -64,6 +64,8 @@ export interface DesiredState {
   readonly hostname: string | null;
   /** An address that the cloud can list although the host lacks it. */
   readonly expectedAddress?: string | null;
+  /** Set if belt has created the machine, and so may open ports in its firewall. */
+  readonly created?: Pick<Machine, 'driver' | 'network' | 'privateIpv4'> | undefined;
   /** How a line that runs as root there begins: `belt exec mg0 -- sudo`. */
   readonly asRoot: Command;
   /** `USER@HOST[:PORT]`, as `belt swarm adopt` accepts it. */

@@ -1,4 +1,5 @@
 /** Parses the output of `templates/bootstrap/survey.sh`, which describes a host before anything is installed. */
+import { type HostFirewall, parseFirewall } from '../net/host-firewall.ts';
 
 /** A Docker Engine process on the host. */
 export interface RunningDaemon {
@@ -82,7 +83,15 @@ export interface HostFacts {
   readonly unresolved: string | null;
   /** Like `unresolved`, but the `host:port` of a repository that resolved and did not respond. */
   readonly unreached: string | null;
-  readonly firewall: 'ufw' | 'firewalld' | null;
+  readonly firewall: HostFirewall;
+  /** Whether a firewall denies incoming, forwarded or outgoing traffic by default. */
+  readonly filtersTraffic: boolean;
+  /** The digest of belt's rules for that firewall. Null unless they are loaded. */
+  readonly openedPorts: string | null;
+  /** Whether a flush has removed the running engine's firewall rules. */
+  readonly lacksEngineRules: boolean;
+  /** The networks in the IPv4 routing table. */
+  readonly routes: readonly string[];
   readonly usesProxy: boolean;
   /** Whether another program uses the mesh port, usually an existing WireGuard interface. */
   readonly isMeshPortTaken: boolean;
@@ -185,8 +194,11 @@ export function parseHost(values: ReadonlyMap<string, readonly string[]>, isSyst
     ...disksIn(reader),
     unresolved: one('unresolved'),
     unreached: one('unreached'),
-    firewall:
-      one('firewall') === 'ufw' ? 'ufw' : units.get('firewalld.service')?.active === 'active' ? 'firewalld' : null,
+    firewall: parseFirewall(all('firewall')),
+    filtersTraffic: one('firewall') !== null,
+    openedPorts: one('opened-ports'),
+    lacksEngineRules: one('engine-rules') === 'missing',
+    routes: words('routes').flat(),
     usesProxy: one('proxy') !== null,
     isMeshPortTaken: one('mesh-port') !== null,
   };

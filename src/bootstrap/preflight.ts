@@ -1,7 +1,7 @@
 /** Preflight checks that decide whether a host can be bootstrapped, before anything is changed. Pure. */
 import { BeltError, cmd, type HintInput } from '../errors.ts';
 import { type Command, formatCommand } from '../hint.ts';
-import { openPortsCommand } from '../net/host-firewall.ts';
+import { firewallName, type HostFirewall, openPortsCommand } from '../net/host-firewall.ts';
 import { AGENT_PORT, DATA_PATH_PORT, ENGINE_PORT, GOSSIP_PORT, MESH_PORT, SWARM_PORT } from '../net/ports.ts';
 import type { Facts } from './facts.ts';
 import type { HostFacts } from './host-facts.ts';
@@ -209,7 +209,7 @@ export function hostWarnings(facts: Facts, desired: DesiredState): string[] {
         ]
       : []),
     ...(aheadMs !== null && Math.abs(aheadMs) > CLOCK_WARNING_MS ? [clockText(aheadMs)] : []),
-    ...(firewall === null ? [] : [firewallText(firewall, desired)]),
+    ...(firewall === null || desired.created !== undefined ? [] : [firewallText(firewall, desired)]),
     ...(hasEngine && memoryMb !== null && memoryMb < MEMORY_MIN_MB
       ? [`only ${memoryMb} MB of memory; the agent and Docker Engine use about 200 MB`]
       : []),
@@ -225,17 +225,17 @@ export function hostWarnings(facts: Facts, desired: DesiredState): string[] {
 }
 
 /** Builds the firewall warning. Docker's own ports have no authentication, so its command does not open them. */
-function firewallText(firewall: 'ufw' | 'firewalld', { asRoot, cluster }: DesiredState): string {
+function firewallText(firewall: NonNullable<HostFirewall>, { asRoot, cluster }: DesiredState): string {
   const tcp = [ENGINE_PORT, AGENT_PORT].map((port) => `${port}/tcp`);
   const isMesh = cluster.mesh === true;
   const script = isMesh
     ? openPortsCommand(firewall, [`${MESH_PORT}/udp`, ...tcp], 'belt0')
     : openPortsCommand(firewall, tcp);
   const command = formatCommand(cmd`${asRoot} sh -c ${script}`);
-  if (isMesh) return `${firewall} is active. To open the ports that nodes require, run: ${command}`;
+  if (isMesh) return `${firewallName(firewall)} is active. To open the ports that nodes require, run: ${command}`;
 
   const dockers = `${SWARM_PORT}/tcp, ${GOSSIP_PORT}/tcp, ${GOSSIP_PORT}/udp, ${DATA_PATH_PORT}/udp and ESP`;
-  return `${firewall} is active. Open ${dockers} to the nodes' network, or to everyone once belt network secure has restricted them. To open belt's ports, run: ${command}`;
+  return `${firewallName(firewall)} is active. Open ${dockers} to the nodes' network, or to everyone once belt network secure has restricted them. To open belt's ports, run: ${command}`;
 }
 
 /** Summarizes the host for a dry run: operating system, engine or package manager, proxy and free disk space. */

@@ -13,6 +13,7 @@ import { quoteWord } from '../quote.ts';
 export type Variables = Readonly<Record<string, string | number>>;
 
 const VARIABLE = /\{\{\s*([a-z][a-z0-9_]*)\s*\}\}/g;
+const INCLUDE = /^# include (\S+\.sh)\n/gm;
 
 /** A shell template: each value becomes one quoted word. Comment lines stay behind. */
 export function renderShell(name: string, variables: Variables = {}): string {
@@ -27,11 +28,13 @@ export function renderFile(name: string, variables: Variables = {}): string {
   });
 }
 
-/** The text of a template, as it is in the package. */
+/** The text of a template. A line `# include NAME` is replaced by that template. */
 export function readTemplate(name: string): string {
   const known = cache.get(name);
   if (known !== undefined) return known;
-  const text = readFileSync(join(templateFolder(), name), 'utf8');
+  const text = readFileSync(join(templateFolder(), name), 'utf8').replaceAll(INCLUDE, (_, other: string) =>
+    readTemplate(other),
+  );
   cache.set(name, text);
   return text;
 }

@@ -1,7 +1,32 @@
 /** Builds shell commands that open ports in a host's firewall. Pure. */
 
-/** The host's firewall manager, or `null` for plain iptables or nftables rules. */
-export type HostFirewall = 'ufw' | 'firewalld' | null;
+export interface Nftables {
+  /** The input chains that deny by default, each as `FAMILY TABLE CHAIN`. */
+  readonly chains: readonly string[];
+  /** The file from which they are loaded at boot, or null if it is unknown. */
+  readonly file: string | null;
+}
+
+/** The firewall that denies incoming traffic by default. Null if belt found none, although single rules may block a port. */
+export type HostFirewall = 'ufw' | 'firewalld' | 'iptables' | Nftables | null;
+
+/** The machine's text becomes part of a command, so only plain names are accepted. */
+const INPUT_CHAIN = /^nftables input ((?:inet|ip) [A-Za-z_][\w.-]* [A-Za-z_][\w.-]*) \w+$/;
+const NFTABLES_FILES = ['/etc/nftables.conf', '/etc/sysconfig/nftables.conf'];
+
+/** Parses the lines of `describe_firewalls` in `templates/firewall/detect.sh`. */
+export function parseFirewall(lines: readonly string[]): HostFirewall {
+  const manager = (['ufw', 'firewalld'] as const).find((name) => lines.includes(name));
+  if (manager !== undefined) return manager;
+
+  const chains = lines.flatMap((line) => INPUT_CHAIN.exec(line)?.[1] ?? []);
+  if (chains.length > 0)
+    return { chains, file: NFTABLES_FILES.find((file) => lines.includes(`saved ${file}`)) ?? null };
+  return lines.includes('iptables INPUT') ? 'iptables' : null;
+}
+
+export const firewallName = (firewall: NonNullable<HostFirewall>): string =>
+  typeof firewall === 'string' ? firewall : 'nftables';
 
 /** The files below /etc from which Debian and Enterprise Linux restore the rules at boot. */
 const SAVED_RULES = 'iptables/rules.v4\\|sysconfig/iptables';
@@ -20,28 +45,49 @@ function insertRules(rules: readonly string[]): string[] {
   ];
 }
 
+const isPort = (text: string): boolean => text.includes('/');
+
+function ufwCommands(ports: readonly string[], trustedInterface?: string): string[] {
+  const commands = ports.map((port) => `ufw allow ${isPort(port) ? port : `proto ${port} from any to any`}`);
+  if (trustedInterface !== undefined) commands.push(`ufw allow in on ${trustedInterface}`);
+  return commands;
+}
+
+function firewalldCommands(ports: readonly string[], trustedInterface?: string): string[] {
+  const flags = ports.map((port) => `--add-${isPort(port) ? 'port' : 'protocol'}=${port}`);
+  const commands = flags.length === 0 ? [] : [`firewall-cmd --permanent ${flags.join(' ')}`];
+  if (trustedInterface !== undefined)
+    commands.push(`firewall-cmd --permanent --zone=trusted --add-interface=${trustedInterface}`);
+  return [...commands, 'firewall-cmd --reload'];
+}
+
+function iptablesCommands(ports: readonly string[], trustedInterface?: string): string[] {
+  const rules = ports
+    .map((one) => one.split('/'))
+    .map(([port, protocol]) => `-p ${protocol === undefined ? port : `${protocol} --dport ${port}`} -j ACCEPT`);
+  if (trustedInterface !== undefined) rules.push(`-i ${trustedInterface} -j ACCEPT`);
+  return insertRules(rules);
+}
+
+/** A packet must pass every table, so the rules go into the owner's chains. A reload would flush Docker's rules. */
+function nftablesCommands({ chains, file }: Nftables, ports: readonly string[], trustedInterface?: string): string[] {
+  const matches = ports
+    .map((one) => one.split('/'))
+    .map(([port, protocol]) => (protocol === undefined ? `meta l4proto ${port}` : `${protocol} dport ${port}`));
+  if (trustedInterface !== undefined) matches.push(`iifname ${trustedInterface}`);
+
+  const lines = chains.flatMap((chain) => matches.map((match) => `insert rule ${chain} ${match} accept`));
+  const commands = [`nft '${lines.join('; ')}'`];
+  if (file !== null) commands.push(`sed -i '$a ${lines.join('\\n')}' ${file}`);
+  return commands;
+}
+
 /** Each of `ports` has the form `51820/udp` or `esp`. `trustedInterface` is an interface on which all traffic is allowed. */
 export function openPortsCommand(firewall: HostFirewall, ports: readonly string[], trustedInterface?: string): string {
-  const parts: string[] = [];
-  const isPort = (text: string): boolean => text.includes('/');
-  if (firewall === 'ufw') {
-    parts.push(...ports.map((port) => `ufw allow ${isPort(port) ? port : `proto ${port} from any to any`}`));
-    if (trustedInterface !== undefined) parts.push(`ufw allow in on ${trustedInterface}`);
-  } else if (firewall === 'firewalld') {
-    parts.push(
-      `firewall-cmd --permanent ${ports.map((port) => `--add-${isPort(port) ? 'port' : 'protocol'}=${port}`).join(' ')}`,
-    );
-    if (trustedInterface !== undefined)
-      parts.push(`firewall-cmd --permanent --zone=trusted --add-interface=${trustedInterface}`);
-    parts.push('firewall-cmd --reload');
-  } else {
-    const rules = ports
-      .map((one) => one.split('/'))
-      .map(([port, protocol]) => `-p ${protocol === undefined ? port : `${protocol} --dport ${port}`} -j ACCEPT`);
-    if (trustedInterface !== undefined) rules.push(`-i ${trustedInterface} -j ACCEPT`);
-    parts.push(...insertRules(rules));
-  }
-  return parts.join(' && ');
+  if (firewall === 'ufw') return ufwCommands(ports, trustedInterface).join(' && ');
+  if (firewall === 'firewalld') return firewalldCommands(ports, trustedInterface).join(' && ');
+  if (firewall === 'iptables' || firewall === null) return iptablesCommands(ports, trustedInterface).join(' && ');
+  return nftablesCommands(firewall, ports, trustedInterface).join(' && ');
 }
 
 /** Joins commands for root into one for `user`. */

@@ -38,8 +38,8 @@ source_to() { ip -4 route get "$1" 2>/dev/null | sed -n 's/.* src \([0-9.]*\).*/
 [ -z "$managers" ] || fact source "$(source_to "${managers%% *}")"
 fact outbound "$(source_to 198.51.100.1)"
 fact addresses "$(ip -o address show scope global 2>/dev/null | sed -n 's/.* inet6\{0,1\} \([0-9a-f.:]*\).*/\1/p' | tr '\n' ' ')"
-if grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then fact firewall ufw
-elif systemctl is-active -q firewalld 2>/dev/null; then fact firewall firewalld; fi
+# include firewall/detect.sh
+[ -n "$r" ] || fact firewall "$(describe_firewalls | tr '\n' '\t')"
 if [ -z "$r" ] && { sh /etc/belt-firewall/apply.sh check || nft list table inet belt | grep -q 'dport.* drop'; } 2>/dev/null; then
   fact restricted yes
 fi

@@ -1,6 +1,7 @@
 # Reports the host's state before anything is installed or changed. Not run for machines of the `local` driver.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin:/snap/bin
 has() { command -v "$1" >/dev/null 2>&1; }
+# include firewall/detect.sh
 
 survey() {
   { read -r init </proc/1/comm && say fact init "$init"; } 2>/dev/null
@@ -85,7 +86,8 @@ survey_engines() {
   fi
   if [ -S /var/run/docker.sock ]; then say fact socket "$(readlink -f /var/run/docker.sock)"; fi
   if [ -d /run/systemd/system ]; then
-    systemctl show -p Id -p LoadState -p ActiveState -p UnitFileState docker.service docker.socket snap.docker.dockerd.service firewalld.service 2>/dev/null |
+    systemctl show -p Id -p LoadState -p ActiveState -p UnitFileState docker.service docker.socket snap.docker.dockerd.service \
+      firewalld.service nftables.service netfilter-persistent.service iptables.service 2>/dev/null |
       while IFS= read -r line; do say fact unit "$line"; done
   fi
   names='docker.io docker-ce docker-ce-cli docker-cli docker-engine moby-engine moby-cli containerd containerd.io runc podman-docker'
@@ -118,7 +120,12 @@ try_source() {
 }
 
 survey_network() {
-  if grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then say fact firewall ufw; fi
+  describe_firewalls | head -n 20 | while IFS= read -r line; do say fact firewall "$line"; done
+  if [ -e /etc/systemd/system/multi-user.target.wants/belt-ports.service ] && sh /etc/belt-ports/ports.sh check </dev/null >/dev/null 2>&1; then
+    say fact opened-ports "$(cat /etc/belt-ports/ports.sh /etc/systemd/system/belt-ports.service /etc/belt-ports/rules | sha256sum | cut -c 1-64)"
+  fi
+  if lacks_engine_rules; then say fact engine-rules missing; fi
+  say fact routes "$(ip -4 route 2>/dev/null | awk '$1 ~ /\// && NR <= 500 { printf "%s ", $1 }')"
   if grep -qsi '^\(export \)\{0,1\}https\{0,1\}_proxy=.' /etc/environment; then say fact proxy there; fi
   # CA6C is port 51820. If belt0 exists, that interface holds the port.
   if [ ! -e /sys/class/net/belt0 ] && grep -qs ': [0-9A-F]*:CA6C ' /proc/net/udp /proc/net/udp6; then say fact mesh-port taken; fi

@@ -43,7 +43,7 @@ case ${1-} in
     systemctl disable -q belt-firewall.service 2>/dev/null || :
     unload iptables
     unload ip6tables
-    rm -rf "$folder" /etc/systemd/system/belt-firewall.service
+    rm -rf "$folder" /etc/systemd/system/belt-firewall.service /etc/systemd/system/*.service.d/zz-belt-firewall.conf
     systemctl daemon-reload
     ;;
   *)

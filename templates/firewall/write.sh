@@ -19,3 +19,13 @@ if [ "$(cat "$file" 2>/dev/null)" != "$(printf %s "$unit")" ] || ! systemctl is-
   printf %s "$unit" | replace "$file"
   systemctl enable -q belt-firewall.service
 fi
+# A reload starts no other service. The command of a drop-in runs after the service's own.
+for service in nftables iptables; do
+  file=/etc/systemd/system/$service.service.d/zz-belt-firewall.conf
+  [ ! -e "$file" ] || continue
+  # Debian's iptables.service cannot reload, and a drop-in would make it seem to.
+  [ "$service" = nftables ] || systemctl cat "$service.service" 2>/dev/null | grep -q '^ExecReload=.' || continue
+  mkdir -p "${file%/*}"
+  printf '%s\n' '[Service]' "ExecReload=-/bin/sh $folder/apply.sh" | replace "$file"
+  systemctl daemon-reload
+done

@@ -275,11 +275,14 @@ test.each<[string, readonly string[], RegExp[]]>([
     ['firewall ufw'],
     [/4789\/udp.* belt network secure.*-- sh -c 'ufw allow 2376\/tcp && ufw allow 2378\/tcp'$/],
   ],
+  ['firewalld on Rocky', ['firewall firewalld'], [/firewalld is active.*--add-port=2378\/tcp && .*--reload/]],
   [
-    'firewalld on Rocky',
-    unit('firewalld.service', 'loaded', 'active', 'enabled'),
-    [/firewalld is active.*--add-port=2378\/tcp && .*--reload/],
+    'nftables on Debian',
+    ['firewall nftables input inet filter input policy', 'firewall saved /etc/nftables.conf'],
+    [/nftables is active.*insert rule inet filter input tcp dport 2378 accept.*\/etc\/nftables\.conf/],
   ],
+  ['iptables', ['firewall iptables INPUT'], [/iptables is active.*-I INPUT -p tcp --dport 2378/]],
+  ['a firewall that only filters forwarded packets', ['firewall nftables forward inet filter forward policy'], []],
   ['a clock a minute off', ['ahead -60000'], [/60 s behind/]],
   ['little memory', ['memory 240000'], [/234 MB of memory/]],
   ['the smallest cloud instance', ['memory 470000'], []],
@@ -291,7 +294,7 @@ test.each<[string, readonly string[], RegExp[]]>([
   for (const [at, warning] of warnings.entries()) expect(reported[at]).toMatch(warning);
 });
 
-test.each([['firewall ufw'], [unit('firewalld.service', 'loaded', 'active', 'enabled')]])(
+test.each([['firewall ufw'], ['firewall firewalld']])(
   "the warning of a host firewall names ESP, and its command opens none of Docker's ports: %#",
   (lines) => {
     const [warning] = hostWarnings(hostFacts([lines].flat()), DESIRED);

@@ -21,6 +21,7 @@ import { certificate } from './certificate.ts';
 import { configuration } from './configuration.ts';
 import { engine } from './engine.ts';
 import { engineConfig } from './engine-config.ts';
+import { firewall } from './firewall.ts';
 import { hostname } from './hostname.ts';
 import { identity } from './identity.ts';
 import { kernel } from './kernel.ts';
@@ -41,6 +42,7 @@ export const STEPS: readonly BootstrapStep[] = [
   engine, // Docker Engine, where containers shall run
   mesh, // WireGuard, where the cluster has a mesh
   nfs, // the NFS client, where the cluster uses NFS volumes
+  firewall, // belt's ports, where a machine that belt created has a firewall of its own
   agent, // the agent's one file
   configuration, // what the agent is told about itself
   service, // how it starts at boot

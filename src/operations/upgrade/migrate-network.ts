@@ -38,7 +38,7 @@ import { serversAmong, syncHostRules } from '../hosts/host-rules.ts';
 import { requireMeshPort } from '../hosts/mesh-port.ts';
 
 /** The bootstrap steps that a machine needs for the migration. */
-const STEPS = [...AGENT_STEPS, 'mesh'];
+const STEPS = [...AGENT_STEPS, 'mesh', 'firewall'];
 /** How long an engine must be healthy at its new address, ms. */
 const HEALTHY_MS = 2_000;
 /** The poll interval and timeout for an engine's advertised address, ms. A busy engine must not be moved twice. */

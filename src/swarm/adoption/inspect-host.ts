@@ -5,7 +5,7 @@ import { BeltError } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import { isIpv4, parseAddress } from '../../net/addresses.ts';
 import { asHostName } from '../../net/host-name.ts';
-import type { HostFirewall } from '../../net/host-firewall.ts';
+import { type HostFirewall, parseFirewall } from '../../net/host-firewall.ts';
 import { AGENT_PORT } from '../../net/ports.ts';
 import type { SwarmMembership } from '../../planning/adoption/erasure.ts';
 import { ApiNode, ApiService } from '../../planning/docker/objects.ts';
@@ -142,7 +142,7 @@ export async function inspectHost(
     outbound: ipv4('outbound'),
     addresses: (facts.get('addresses') ?? '').split(' ').filter((one) => parseAddress(one) !== null),
     closed: probes.filter(isClosed),
-    firewall: (['ufw', 'firewalld'] as const).find((one) => one === facts.get('firewall')) ?? null,
+    firewall: parseFirewall(linesOf('firewall')),
     isRestricted: facts.has('restricted'),
     rules: { iptables: linesOf('iptables'), ip6tables: linesOf('ip6tables'), zone: linesOf('zone') },
     lists: nodes && services && { nodes, services },
