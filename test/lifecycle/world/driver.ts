@@ -47,6 +47,7 @@ export function create(world, driver, order, { name, region, privateIpv4 }) {
     bootMs: world.state.bootMs,
     changedAt: clock.now,
     hasAgent: false,
+    hasInjectedKey: Boolean(order.userData),
     nodeId: null,
     dockerId: null,
     engine: newEngine(`engine-${uid}`),
@@ -107,7 +108,8 @@ export function simulatedDriver(world, io, name = 'docker') {
   };
   return {
     name,
-    abilities: { userData: false, resize: false, pause: false, destroys: true, givesAddress: 'region' },
+    // Only the stories of a failed cloud-init pay for the exchange of host keys.
+    abilities: { userData: world.state.failedBoots !== undefined, resize: false, pause: false, destroys: true, givesAddress: 'region' },
     validate: async () =>
       world.state.isTokenExpired || outage() === 'credentials'
         ? [{ key: 'token', message: 'The token has expired' }]

@@ -51,6 +51,8 @@ const isChange = (call, params) =>
   (CALLS[call].write && !(call === 'journal.begin' && params.action.startsWith('belt '))) ||
   /^node\.(join|leave)$/.test(call);
 
+const READ_HOST_KEY = 'cat /etc/ssh/ssh_host_ed25519_key.pub';
+
 const unreachable = (machine) => new BeltError('unreachable', `${machine} is unreachable`, { machine });
 
 const agentError = ({ code = 'failed', message }) => new BeltError(code, message);
@@ -78,11 +80,25 @@ async function failEngine({ name: machine, engineFault }, signal) {
   throw new BeltError('timeout', `Timed out waiting for Docker Engine on ${machine}`, { machine });
 }
 
-/** The session in which the first manager gets the CA. Nodes have no certificates here. */
-function authorityShell() {
+/** What the scripts that use a conversation answer: the first boot's result, a new host key, or the CA's receipt. */
+function answerTo(script, world, machine) {
+  if (script.includes('report_cloud_init')) {
+    const hasFailed = !machine.hasAgent && world.state.failedBoots.includes(machine.name);
+    return hasFailed ? ['keys runcmd', 'module scripts_user', 'output mount: no such device', 'end'] : ['end'];
+  }
+  if (!script.includes('belt_host_key')) return ['taken'];
+
+  machine.hasInjectedKey = false;
+  return [`key ${hostKeyOf(machine)}`];
+}
+
+function conversationShell(world, machine) {
   const stdout = new PassThrough();
   stdout.write('belt: hello 0\n');
-  const stdin = new PassThrough().once('data', () => stdout.write('belt: taken\n'));
+  const stdin = new PassThrough().on('data', (script) => {
+    if (/^\d+\n/.test(script))
+      for (const line of answerTo(String(script), world, machine)) stdout.write(`belt: ${line}\n`);
+  });
   return { stdin, stdout, stderr: new PassThrough(), close: () => undefined };
 }
 
@@ -272,6 +288,9 @@ export class ProcessIo {
   }
 
   #exec(target, command, { signal, stdin } = {}) {
+    if (command === READ_HOST_KEY)
+      return this.#on(target, { signal, isSsh: true }, (host) => ({ code: 0, stdout: hostKeyOf(host), stderr: '' }));
+
     const { name, script, run = this.unsupported(`the script ${script}`) } = findScript(command);
     return this.#on(target, { signal, isSsh: true, changes: !script.includes('action=staged') }, async (machine) => {
       try {
@@ -350,7 +369,7 @@ export class ProcessIo {
 
   #logIn(name, { pinned }, machine) {
     const openssh = hostKeyOf(machine);
-    if (pinned?.includes(openssh) === false) {
+    if (pinned?.includes(openssh) === false && !machine.hasInjectedKey) {
       this.process.sawOtherHostKey = true;
       throw new BeltError('host_key_changed', `The host key of ${name} has changed`, { machine: name });
     }
@@ -365,7 +384,7 @@ export class ProcessIo {
   ssh({ machine: name, host: address, hostKey, signal }) {
     const target = { machine: name, address };
     const stream = async (command, options) => {
-      if (command.includes('belt: hello')) return authorityShell();
+      if (command.includes('belt: hello')) return conversationShell(this.world, this.#at(address));
       if (/; exec sh\W*$/.test(command))
         return this.#on(target, { ...options, isSsh: true, changes: true }, setupShell);
       if (command.includes('systemctl restart docker'))
