@@ -52,6 +52,7 @@ const ACTIVITIES: ReadonlyMap<string, string> = new Map(
     'engine-config': 'configuring Docker',
     mesh: 'setting up WireGuard',
     nfs: 'installing the NFS client',
+    firewall: 'opening ports in the firewall',
   }),
 );
 
@@ -316,6 +317,7 @@ async function wishes(order: BootstrapOrder): Promise<(machine: Machine, facts: 
       machine: machine.name,
       hostname: usesOwnServers(machine.driver) && order.renameHosts !== true ? null : machine.name,
       expectedAddress: machine.driver === 'hetzner' ? machine.privateIpv4 : null,
+      created: usesOwnServers(machine.driver) ? undefined : machine,
       asRoot: rootCommand(machine),
       login: loginText({
         user: machine.sshUser,
