@@ -238,7 +238,7 @@ async function gatherFacts(conversation: Conversation, job: MachineJob): Promise
   const { machine, signal, now } = job;
   const awaiting = renderShell('bootstrap/await-preparation.sh', { is_dry_run: job.dryRun ? 'yes' : '' });
   // The words of the steps come behind the facts: a message of their own costs each machine a program.
-  const scripts = ['instance', 'survey', 'probe', 'act'];
+  const scripts = ['instance', 'survey', 'probe', 'act', 'agent-control'];
   conversation.allow(FACTS_MS);
   await conversation.send(awaiting + scripts.map((name) => renderShell(`bootstrap/${name}.sh`)).join(''));
   const lines: string[] = [];

@@ -21,6 +21,7 @@ import { type OtherHost, sameHostError } from './origin.ts';
 import { type ArchiveTarget, keptAgent, runtimeArchive, type RuntimeArchive, runtimeDigest } from './runtime.ts';
 import { npmRegistry, pinnedRuntime } from './runtime-download.ts';
 import { findRuntime, hostRuntime } from './runtime-program.ts';
+import { hasOlderRuntime, keptPrograms } from './runtime-upgrade.ts';
 import { Seeds } from './seeds.ts';
 import type { Signer } from './signer.ts';
 import type { RecordedIdentity } from './recorded-identity.ts';
@@ -83,6 +84,8 @@ export interface BootstrapOrder {
   readonly renew?: DesiredState['renew'] | undefined;
   /** The ids of the only steps that may act. */
   readonly only?: readonly string[] | undefined;
+  /** Also replaces the runtime and the agent of a machine that works with an older line of Node.js. */
+  readonly upgradesRuntime?: boolean | undefined;
   /** Give hosts that belt did not make their machines' names too (`rename_hosts`). */
   readonly renameHosts?: boolean | undefined;
   /** Who our side holds a machine to be. */
@@ -292,7 +295,7 @@ async function runtimeFor(
   if (working !== null && only?.includes('runtime') === false) return { sha256: working };
 
   const { sha256: pinned } = pinnedRuntime(facts.arch);
-  if (working === null || working === pinned) return { sha256: pinned };
+  if (working === null || working === pinned || hasOlderRuntime(facts)) return { sha256: pinned };
 
   // A substitute never replaces a runtime that starts. The single binary is as good as the pinned one.
   const { failedDownload } = await findRuntime(facts.arch, onFetch);
@@ -313,6 +316,7 @@ async function wishes(order: BootstrapOrder): Promise<(machine: Machine, facts: 
   const now = order.now ?? Date.now;
   return async (machine, facts) => {
     const local = linked(machine);
+    const installed = keptPrograms(facts, order);
     return {
       machine: machine.name,
       hostname: usesOwnServers(machine.driver) && order.renameHosts !== true ? null : machine.name,
@@ -325,12 +329,12 @@ async function wishes(order: BootstrapOrder): Promise<(machine: Machine, facts: 
         port: machine.sshPort,
       }),
       cluster,
-      agent: local ? { ...bundle, path: kept } : bundle,
+      agent: installed?.agent ?? (local ? { ...bundle, path: kept } : bundle),
       engine: engineOf(machine),
       config: agentConfig(machine, cluster),
       ...files,
       delivery: local ? 'link' : 'send',
-      runtime: await runtimeFor(machine, facts, order, local),
+      runtime: installed?.runtime ?? (await runtimeFor(machine, facts, order, local)),
       standing: await order.standingOf(machine),
       mayRestart: order.restartEngine === true || (order.hasFirstBoot?.(machine) === true && hasNewEngine(facts)),
       forgets: null,

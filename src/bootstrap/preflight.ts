@@ -7,6 +7,7 @@ import type { Facts } from './facts.ts';
 import type { HostFacts } from './host-facts.ts';
 import { evaluateConfig } from './evaluate-config.ts';
 import { engineWarnings, evaluateEngine } from './evaluate-engine.ts';
+import { libatomicBlockers } from './runtime-library.ts';
 import type { DesiredState } from './desired-state.ts';
 import { CLOCK_SKEW_MAX_MS } from '../certs/profiles.ts';
 
@@ -26,7 +27,7 @@ const MEMORY_MIN_MB = 400;
 
 /** The disk space that each step needs, in KB by directory. Includes both the archives and their unpacked files. */
 const REQUIRED_DISK_KB: Readonly<Record<string, Readonly<Record<string, number>>>> = {
-  runtime: { '/opt': 200_000 },
+  runtime: { '/opt': 230_000 },
   engine: { '/usr': 350_000, '/var': 250_000 },
   agent: { '/opt': 8_000 },
   certificate: { '/var': 2_000 },
@@ -38,6 +39,8 @@ const INODES_MIN = 5_000;
 export function requireSuitableHost(facts: Facts, desired: DesiredState, planned: ReadonlySet<string>): void {
   if (facts.host === null || planned.size === 0) return;
   const blockers = bootstrapBlockers(facts.host, desired, planned);
+  if (planned.has('runtime') && systemBlocker(facts.host, desired.asRoot) === null)
+    blockers.push(...libatomicBlockers(facts, desired));
   const [first] = blockers;
   if (first === undefined) return;
   throw new BeltError(

@@ -15,6 +15,7 @@ import { DATA_ROOT, evaluateConfig } from './evaluate-config.ts';
 import { evaluateEngine } from './evaluate-engine.ts';
 import { type HostFacts, parseHost } from './host-facts.ts';
 import { downloadScript, type PinnedRuntime, pinnedRuntime } from './runtime-download.ts';
+import { libatomicScript } from './runtime-library.ts';
 import type { Deed } from './step.ts';
 import { engineDeed } from './steps/engine.ts';
 import { configDeed } from './steps/engine-config.ts';
@@ -83,6 +84,7 @@ export function preparationScript(preparation: Preparation): string {
     install_runtime: runtimeStep(preparation),
     set_kernel: inline(kernelDeed(renderFile('sysctl.conf'))),
     set_proxy: hasEngine && engine.proxy !== undefined ? inline(proxyDeed(engine.proxy)) : '',
+    install_libatomic: libatomicScript(engine.proxy),
     install_engine: hasEngine ? engineSteps(engine) : '',
   };
 

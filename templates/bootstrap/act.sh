@@ -76,27 +76,6 @@ same_large() {
 
 systemd() { [ -z "$R" ] && [ -d /run/systemd/system ]; }
 
-# The agent says on this pipe what it has to say to bootstrap: its request for a certificate, or that it is ready.
-pipe=$R/var/lib/belt/enrol
-listen() {
-  folder "$R/var/lib/belt"
-  # An interrupted bootstrap may still be reading the old pipe, and would take the agent's line.
-  gone "$pipe"
-  mkfifo "$pipe"
-  exec 3<>"$pipe"
-}
-# hear SECONDS: sets line to the agent's next message.
-hear() {
-  line=$(timeout "$1" head -n 1 <&3) || { echo "the agent did not start within ${1}s" >&2; complain; return 1; }
-}
-# relay SECONDS: the agent's next word goes to the operator.
-relay() { hear "$1" && say said "$line"; }
-complain() {
-  # systemd's routine lines would push the agent's own error out of the report.
-  if systemd; then journalctl -u belt-agent -n 30 -o cat 2>/dev/null | grep -vE '^(Start|Stopp)(ed|ing) |\.service: (Consumed|Scheduled restart|Failed with result|Deactivated)' >&2 || true
-  else tail -n 30 "$R/var/log/belt-agent.log" >&2 2>/dev/null || true; fi
-}
-
 # engine_error UNIT: prints why the engine stopped. It may log routine messages after the error, while it shuts down.
 engine_error() {
   stack_trace='^([[:space:]]|$|goroutine |created by |panic: \(|[^ ]+\(.*\)$)'
@@ -104,47 +83,6 @@ engine_error() {
   journalctl -q "_SYSTEMD_UNIT=$1" -n 100 -o cat 2>/dev/null | grep -vE ' level=(debug|info|warning) ' |
     grep -vE "$stack_trace" | tail -n 1
 }
-
-stop_agent() {
-  alive || return 0
-  kill "$pid" 2>/dev/null || return 0
-  tries=0
-  while alive; do
-    tries=$((tries + 1))
-    if [ "$tries" = 100 ]; then kill -9 "$pid" 2>/dev/null || true; fi
-    sleep 0.1
-  done
-}
-restart_agent() {
-  if systemd; then systemctl restart belt-agent
-  else
-    stop_agent
-    folder "$R/var/log"
-    gone "$R/var/lib/belt/agent.pid"
-    setsid "$R/etc/belt/start" </dev/null >>"$R/var/log/belt-agent.log" 2>&1 3>&- &
-    record_agent "$!"
-  fi
-}
-# record_agent PID: the agent does this only once it has loaded. Until then, a retry would start a second agent.
-record_agent() (
-  line=
-  { read -r line <"/proc/$1/stat"; } 2>/dev/null || :
-  # shellcheck disable=SC2086
-  set -- "$1" ${line##*) }
-  # The agent's own record is never replaced.
-  set -C
-  { echo "$1 ${21-0}" >"$R/var/lib/belt/agent.pid"; } 2>/dev/null || :
-)
-reload_agent() {
-  if systemd; then systemctl reload belt-agent
-  else alive && kill -HUP "$pid"; fi
-}
-
-# The files that decide whether an agent starts, and where those of the last working one are kept during a restart.
-agent_files='opt/belt/node opt/belt/node.sha256 opt/belt/belt-agent.mjs etc/belt/agent.json etc/belt/start etc/systemd/system/belt-agent.service'
-previous=$R/opt/belt/previous
-# duplicate FROM TO: a hard link is enough, because these files are replaced and never written into.
-duplicate() { ln -P "$1" "$2" 2>/dev/null || cp -Pp "$1" "$2"; }
 
 # A new program is tried here under its final name, which Node.js and the single binary depend on.
 trial=$R/opt/belt/trial
@@ -178,6 +116,10 @@ unpack_runtime() {
   # Where SELinux is in force a service may run what is labelled as a program, and what lies in /opt is not.
   [ ! -e /sys/fs/selinux/enforce ] || chcon -t bin_t "$trial/node" 2>/dev/null || :
   starts Node.js "$trial/node" -e 0 || { rm -rf "$trial" "$2"; return 1; }
+  # A library that came with another package would be removed with it by `apt autoremove`.
+  if grep -sA2 '^Package: libatomic1$' "$R/var/lib/apt/extended_states" | grep -q '^Auto-Installed: 1'; then
+    apt-mark manual libatomic1 </dev/null >/dev/null 2>&1 || :
+  fi
   gone "$R/opt/belt/node.sha256"
   mv -f "$trial/node" "$R/opt/belt/node"
   fresh "$R/opt/belt/node.sha256" printf '%s\n' "$1"

@@ -1,5 +1,5 @@
 # The end of the script that a new machine runs at its first boot. The script has defined `load_tools`, and the steps
-# `install_runtime`, `set_kernel`, `set_proxy` and `install_engine`. It only adds what is absent.
+# `install_runtime`, `install_libatomic`, `set_kernel`, `set_proxy` and `install_engine`. It only adds what is absent.
 export LC_ALL=C HOME=/root PATH="$PATH:/snap/bin"
 state=$R/run/belt-preparation
 # A bootstrap that has stopped waiting for cloud-init creates this link first.
@@ -26,7 +26,9 @@ require_runtime() {
     [ "$pause" = 0 ] || break
     (
       load_tools
-      install_runtime
+      # The runtime's trial start requires the library, which the other steps install first.
+      until has_libatomic || [ -e "$state/steps-ended" ]; do sleep 0.2; done
+      if has_libatomic; then install_runtime; fi
     )
   done
   : >"$state/runtime-ended"
@@ -34,6 +36,7 @@ require_runtime() {
 
 (
   load_tools
+  install_libatomic
   [ -e "$R/etc/sysctl.d/60-belt.conf" ] || set_kernel
   [ -e "$R/etc/systemd/system/docker.service.d/belt-proxy.conf" ] || set_proxy
   if is_bare; then install_engine; fi

@@ -208,11 +208,11 @@ describe('host preflight checks', () => {
       ['ahead 3024000000'],
       [`its clock is 35 d ahead of this computer's → ${EXEC} timedatectl set-ntp true`],
     ],
-    ['/opt of 30 MB', ['free /opt 30000 /opt'], [`/opt has 30 MB free, but 208 MB are required → ${EXEC} df -h /opt`]],
+    ['/opt of 30 MB', ['free /opt 30000 /opt'], [`/opt has 30 MB free, but 238 MB are required → ${EXEC} df -h /opt`]],
     [
       'a full disk',
       ['/opt', '/usr', '/var'].map((folder) => `free ${folder} 500000 /`),
-      [`/ has 500 MB free, but 810 MB are required → ${EXEC} df -h /`],
+      [`/ has 500 MB free, but 840 MB are required → ${EXEC} df -h /`],
     ],
     ['too few inodes', ['files /opt 12'], [`/ has too few free inodes (12) → ${EXEC} df -i /opt`]],
     ['a read-only /opt', ['read-only /opt'], [`/opt is not writable → ${EXEC} findmnt --target /opt`]],
@@ -238,7 +238,7 @@ describe('host preflight checks', () => {
       [
         `its clock is 2 h behind this computer's → ${EXEC} timedatectl set-ntp true`,
         expect.stringContaining('remove the installed containerd.io') as unknown as string,
-        `/opt has 0 MB free, but 208 MB are required → ${EXEC} df -h /opt`,
+        `/opt has 0 MB free, but 238 MB are required → ${EXEC} df -h /opt`,
       ],
     ],
   ])('%s', (_what, lines, found) => {

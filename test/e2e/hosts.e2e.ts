@@ -97,7 +97,7 @@ const HOST_VARIANTS: Readonly<Record<string, HostVariant>> = {
   'too little space in /opt': {
     setup: 'mkdir -p /opt; mount -t tmpfs -o size=30m tmpfs /opt',
     teardown: 'umount /opt',
-    expectedResult: [1, /\/opt has 3\d MB free, but 208 MB are required/, /belt exec mg0 -- df -h \/opt/],
+    expectedResult: [1, /\/opt has 3\d MB free, but 238 MB are required/, /belt exec mg0 -- df -h \/opt/],
   },
   'a wrong clock': {
     setup: `mkdir -p /usr/local/bin; printf '#!/bin/sh\\necho $(($(/bin/date +%%s) - 10800))\\n' >/usr/local/bin/date; chmod 755 /usr/local/bin/date`,

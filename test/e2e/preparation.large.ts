@@ -42,7 +42,7 @@ describe.skipIf(skipReason !== null)('the preparation at boot', () => {
     const { code, stderr } = await user.tried('swarm init faulty');
 
     expect(code, stderr).toBe(0);
-    expect(stderr).toMatch(/preparation at boot failed on faulty.*engine: .*Pre-Invoke/);
+    expect(stderr).toMatch(/preparation at boot failed on faulty.*runtime: .*Pre-Invoke/);
   });
 
   test('the first login has replaced the temporary host key, and has also carried the CA', async () => {

@@ -10,7 +10,7 @@ test("the reader of an interrupted bootstrap does not take the agent's line", ()
   const root = mkdtempSync(`${tmpdir()}/belt-pipe-`);
   onTestFinished(() => rmSync(root, { recursive: true }));
   const script = `R=${root}; say() { echo "$*"; }
-    ${renderShell('bootstrap/act.sh')}
+    ${renderShell('bootstrap/act.sh')}${renderShell('bootstrap/agent-control.sh')}
     listen; exec 4<&3
     listen; echo ready >"$pipe"
     echo nothing >&4; read -r taken <&4; echo "old reader: $taken"
@@ -23,7 +23,7 @@ test('a retry stops an agent that has not recorded its own process ID yet', () =
   onTestFinished(() => rmSync(root, { recursive: true }));
   const script = `BELT_ROOT=${root}; await_preparation() { :; }
     { ${renderShell('bootstrap/probe.sh')} } >/dev/null
-    ${renderShell('bootstrap/act.sh')}
+    ${renderShell('bootstrap/act.sh')}${renderShell('bootstrap/agent-control.sh')}
     mkdir -p "$R/var/lib/belt"
     put "$R/etc/belt/start" '#!/bin/sh\nexec sleep 20' 0700
     restart_agent; first=$!
