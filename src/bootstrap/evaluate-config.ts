@@ -99,7 +99,7 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
   const kept = engine.isUnused ? {} : keptConfig(current, engine, spec);
   const desired: Readonly<Record<string, unknown>> = {
     ...kept,
-    ...logDefaults(host, kept, spec.config ?? {}),
+    ...logDefaults(host, kept, spec.config ?? {}, { mayRestart }),
     ...spec.config,
   };
   if (current['live-restore'] === true && desired['live-restore'] !== false)

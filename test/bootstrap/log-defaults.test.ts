@@ -20,3 +20,9 @@ test.each([
 ])('%s', (_title, program, has, wanted, expected) => {
   expect(logDefaults(host(program), has, wanted)).toEqual(expected);
 });
+
+test('an empty engine that may be restarted, such as one from cloud_init, rotates its logs', () => {
+  const engine = { program: '/usr/sbin/dockerd', running: [], isEmpty: true };
+  expect(logDefaults({ ...host(null), engine }, {}, {}, { mayRestart: true })).toEqual(OURS);
+  expect(logDefaults({ ...host(null), engine }, {}, {})).toEqual({});
+});
