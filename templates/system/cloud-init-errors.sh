@@ -15,9 +15,11 @@ report_cloud_init() {
   echo "belt: keys $(sed -n 's/^\([a-z_-]*\):.*/\1/p' "$root"/var/lib/cloud/instance/cloud-config.txt | tr '\n' ' ')"
   for module in $modules; do
     echo "belt: module $module"
-    # The module's own output precedes cloud-init's warnings about it.
+    # The module's own output precedes cloud-init's warning about it, and follows that about any other module.
     grep -a -m 1 -B 12 "Running module $(echo "$module" | tr _ .) " "$root"/var/log/cloud-init-output.log 2>/dev/null |
-      grep -av 'Running module \|Failed to run module \|^Cloud-init v\. \|^[[:space:]]*$' | tail -n 5 | cut -c1-300 |
-      sed 's/^/belt: output /'
+      sed '$d' | awk '
+        /Running module |^Cloud-init v\. / { count = 0; next }
+        /[^ \t]/ && !/Failed to run module / { lines[++count] = substr($0, 1, 300) }
+        END { for (at = count > 4 ? count - 3 : 1; at <= count; at++) print "belt: output " lines[at] }'
   done
 }

@@ -36,7 +36,7 @@ function errorsOf(log, more = {}) {
 }
 
 test('names the key and quotes the output of a failed module', () => {
-  const output = `mount: /mnt: no such device\n${AT} cc_scripts_user.py[WARNING]: Failed to run module scripts_user (x)\n`;
+  const output = `noise\n${failed('scripts_vendor')}mount: /mnt: no such device\n${AT} cc_scripts_user.py[WARNING]: Failed to run module scripts_user (x)\n`;
   expect(
     errorsOf(failed('scripts_user'), { 'var/log/cloud-init-output.log': output + failed('scripts_user') }),
   ).toMatch(/^runcmd failed: .mount: \/mnt: no such device.$/);

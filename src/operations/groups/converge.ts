@@ -1,11 +1,6 @@
 /** Reconciles a cluster with its declaration, one round at a time. */
 import { isBeltError } from '../../errors.ts';
-import {
-  recordRoundStart,
-  recordRoundEnd,
-  recordObservation,
-  withoutSettledOrders,
-} from '../../planning/groups/history.ts';
+import { recordRoundStart, recordObservation, withoutSettledOrders } from '../../planning/groups/history.ts';
 import { outdatedReason } from '../../planning/groups/regions.ts';
 import { nextRound } from '../../planning/groups/reconcile.ts';
 import type { Round } from '../../planning/groups/round-planner.ts';
@@ -29,6 +24,7 @@ import { journalPauses, withCost } from './decisions.ts';
 import { destroyDuplicates, checkDuplicates, withDuplicatesPending, duplicateReason } from './duplicates.ts';
 import { nextPollMs, sleepUntilDue } from './pending.ts';
 import { observe } from './observe.ts';
+import { recordResults } from './record-results.ts';
 import type { GroupContext } from './context.ts';
 import { withDataProtection } from './protect-data.ts';
 import { followGroups } from './round-balancers.ts';
@@ -164,7 +160,7 @@ export async function reconcileOnce(
   announceSteps(ws, round.steps);
   const results = { rejectedSpecs: {}, refused: {}, hadCapacity: [], notCreated: [], joinFailures: {} };
   const end = (): Promise<void> => {
-    groupState.update({ history: recordRoundEnd(groupState.current.history, results, groupState.now(ws.ports)) });
+    recordResults(ctx, results, groupState.now(ws.ports));
     return write(results.rejectedSpecs);
   };
   const running =

@@ -2,7 +2,6 @@
  * Bootstraps the new machines of `belt apply` in the background while its rounds continue. The planner sees which
  * machines are still being bootstrapped and joins the others, so a slow machine delays no other.
  */
-import { recordRoundEnd } from '../../planning/groups/history.ts';
 import type { ObservedState, RoundPolicy } from '../../planning/groups/observed-state.ts';
 import { machinesToBootstrap } from '../../planning/groups/reconcile.ts';
 import { compressNames } from '../../range/compress.ts';
@@ -12,6 +11,7 @@ import { type Arrival, bootstrapsOf, NodePipeline } from '../lifecycle/pipeline.
 import { agentCache, requiresMeshSoFar, withSwarmAccess } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { GroupContext } from './context.ts';
+import { recordResults } from './record-results.ts';
 import type { WaitProgress } from './wait-progress.ts';
 import { failureText } from '../../machines/outcome-error.ts';
 import type { SetupFailure } from '../../bootstrap/group-setup.ts';
@@ -127,7 +127,7 @@ export class EarlyBootstraps implements AsyncDisposable {
   }
 
   async #release(hasSwarm: boolean, now: number): Promise<void> {
-    const { ws, groupState } = this.#ctx;
+    const { ws } = this.#ctx;
     const pipeline = this.#session?.pipeline;
     if (pipeline === undefined) return;
     const due = this.#batches().filter((batch) => pipeline.delayMs(batch) <= 0);
@@ -140,7 +140,7 @@ export class EarlyBootstraps implements AsyncDisposable {
       outcomes.flatMap((one) => (one.ok ? [] : [[one.name, failureText(one.error)]])),
     );
     const results = { refused: {}, hadCapacity: [], notCreated: [], joinFailures };
-    groupState.update({ history: recordRoundEnd(groupState.current.history, results, now) });
+    recordResults(this.#ctx, results, now);
   }
 
   async #close(): Promise<void> {

@@ -2,7 +2,9 @@
 import { type Command, cmd, RECOVER } from '../../hint.ts';
 import { RESTORED_PAUSE } from '../../planning/backups/specification.ts';
 import type { Problem } from '../../planning/problems/problem.ts';
-import type { ProblemCheck } from '../../workspace/problem-check.ts';
+import type { History } from '../../planning/groups/observed-state.ts';
+import { readNodeRows } from '../engines/node-readings.ts';
+import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import { GroupState } from '../declaration/group-state.ts';
 import { quoteText } from '../../swarm/client/agent-errors.ts';
 import { isBreakerPause } from '../../planning/groups/workers.ts';
@@ -21,12 +23,35 @@ const pausedGroup = (name: string, why: string): Problem => ({
   commands: [firstCommandFor(name, why), cmd`belt group resume ${name}`],
 });
 
+const failedJoin = (name: string, why: string): Problem => ({
+  id: `join/${name}`,
+  severity: 'warning',
+  subject: { kind: 'node', name },
+  message: `${name} failed to join the swarm: ${quoteText(why)}`,
+  commands: [cmd`belt apply`],
+});
+
+const readHistory = async ({ swarm }: CheckContext): Promise<History> => (await GroupState.read(swarm)).current.history;
+
+/** The history keeps a failure until the next round, although the machine may have joined or been removed since. */
+const joinCheck: ProblemCheck = {
+  scopes: ['join'],
+  async run({ swarm, read }) {
+    const failures = Object.entries((await read(readHistory)).troubles).filter(([name]) => swarm.machine(name));
+    if (failures.length === 0) return { problems: [] };
+
+    const nodes = new Set((await read(readNodeRows)).map(({ name }) => name));
+    return { problems: failures.flatMap(([name, { why }]) => (nodes.has(name) ? [] : failedJoin(name, why))) };
+  },
+};
+
 export const GROUP_CHECKS: readonly ProblemCheck[] = [
   {
     scopes: ['group'],
-    async run({ swarm }) {
-      const { paused } = (await GroupState.read(swarm)).current.history;
+    async run({ read }) {
+      const { paused } = await read(readHistory);
       return { problems: Object.entries(paused).map(([name, { why }]) => pausedGroup(name, why)) };
     },
   },
+  joinCheck,
 ];

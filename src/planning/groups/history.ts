@@ -44,7 +44,8 @@ export function recordRoundStart(
 }
 
 /** Keeps the start and end of a long reason. The middle can hold thousands of names, and the end has the remedy. */
-const shortened = (why: string): string => (why.length <= 300 ? why : `${why.slice(0, 200)} … ${why.slice(-97)}`);
+export const shortened = (why: string): string =>
+  why.length <= 300 ? why : `${why.slice(0, 200)} … ${why.slice(-97)}`;
 
 const toRanges = (names: readonly string[]): string[] =>
   names.length === 0 ? [] : [compressNames([...new Set(names)])];

@@ -139,7 +139,7 @@ function defectDetails(machine: Machine, text: string) {
 }
 
 function failure(machine: Machine, errors: string): BeltError {
-  const text = 'Correct cloud_init and recreate the machine, or repair the machine and accept it.';
+  const text = `Or correct cloud_init, and recreate the machine after belt rm ${machine.name}.`;
   return new BeltError(
     'remote_command',
     `cloud-init failed on ${machine.name}: ${errors}`,
@@ -149,11 +149,7 @@ function failure(machine: Machine, errors: string): BeltError {
 
 function lateError(machine: Machine, limitMs: number): BeltError {
   const message = `Timed out after ${limitMs / 60_000} minutes waiting for cloud-init on ${machine.name}`;
-  return new BeltError(
-    'timeout',
-    message,
-    defectDetails(machine, 'Rerun the command to wait again, or accept the machine.'),
-  );
+  return new BeltError('timeout', message, defectDetails(machine, 'Or rerun the command to wait again.'));
 }
 
 function unstableError({ name }: Machine): BeltError {

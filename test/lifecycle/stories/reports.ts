@@ -5,6 +5,19 @@ const { CREATE, DEPLOY, HEALTHY, LAST_ONLY, POWER_ON, RESTORE, WORKERS, WRITE } 
 const { edit, killed, lose, ok, powerOff, quiet, refused, run, start, wait } = story;
 
 export const REPORT_STORIES = {
+  'a machine that fails to join is a problem, and its long cause is printed whole': [
+    start('db'),
+    story.declare({ workers: 4 }),
+    story.breaks('agent node.join', `${'a'.repeat(220)} the cause ${'z'.repeat(120)}`, {
+      code: 'failed',
+      ...story.ALWAYS,
+    }),
+    run('apply', 5, 'warning: .*a the cause z'),
+    ok('swarm status', 'node4 failed to join the swarm'),
+    story.REPAIR,
+    ok('swarm join mg0 node4'),
+    ok('swarm status', '!failed to join'),
+  ],
   'a move reports its steps, and what it leaves behind': [
     start('db', 'wiki'),
     quiet('volume ls', 'node1 +shop_data +volume .*shop_db +protected +current'),
