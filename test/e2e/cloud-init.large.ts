@@ -1,171 +1,149 @@
-/**
- * Debian's own cloud-init applies the user data that belt gives to clouds, read from a NoCloud seed: the throw-away
- * host key is what the machine shows, the cloud's user may log in, and first contact and bootstrap find their way from
- * there.
- */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
+/** The shapes of cloud-config that tutorials and projects use, on Debian's cloud-init behind a cloud's firewall. */
+import { connect } from 'node:net';
+import { describe, expect, test } from 'vitest';
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import * as yaml from 'yaml';
+import { cloudConfig, runMainJob, withFirstBootSite } from '../lab/first-boot.ts';
+import { serve } from '../lab/namespaces.ts';
+import { relaySocket, relayTo } from '../lab/relay.ts';
+import { skipReason, until } from './stage.ts';
 
-import { mergeCloudInit } from '../../src/provision/cloud-init.ts';
-import { createInjectedKey } from '../../src/provision/injected-key.ts';
-import { takeOwnKey } from '../../src/bootstrap/first-contact.ts';
-import type { HostKeyRecord } from '../../src/state/state.ts';
-import type { Machine } from '../../src/machines/machine.ts';
-import type { SshConnection } from '../../src/ssh/client.ts';
-import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
-import { waitForSsh } from '../../src/ssh/wait.ts';
-import { sh, skipReason } from './stage.ts';
-import { TestCluster } from './swarm-kit.ts';
-import { BELT } from '../program.ts';
+const FILES = [
+  { file: 'tutorial', sshUser: 'admin1', image: 'plain' },
+  { file: 'own-docker', sshUser: 'deploy', image: 'plain', more: 'engine_config: { mtu: 1400 }' },
+  { file: 'ufw', image: 'plain' },
+  { file: 'upgrade' },
+  { file: 'delayed-reboot', sshUser: 'core' },
+  { file: 'strict-sshd', sshUser: 'audit' },
+  { file: 'own-keys', sshUser: 'ops' },
+  { file: 'image-user', cloud: 'ec2', owner: 'ubuntu' },
+];
 
-describe.skipIf(skipReason !== null)('a machine that cloud-init sets up', () => {
-  const cluster = new TestCluster();
-  const folder = mkdtempSync(path.join(tmpdir(), 'belt-cloud-init-'));
-  const belt = async (line: string): Promise<string> => {
-    const said = await sh('bash', ['-c', `"${BELT}" ${line}`], {
-      cwd: folder,
-      timeoutMs: 200_000,
-      env: { ...process.env, HOME: folder },
-    });
-    console.log(`$ belt ${line}   exit ${said.code}\n${said.stdout}${said.stderr}`.trimEnd());
-    expect(said.code, said.stderr).toBe(0);
-    return said.stdout;
-  };
-  const other = generateSshKeyPair('another operator');
-  const contact = createInjectedKey([cluster.ssh.publicKey, other.publicKey]);
-  const mine = '#cloud-config\nusers: [{ name: alice }]\nruncmd: [[touch, /srv/mine]]\n';
-  let machine: Machine;
-  let keys: readonly string[] = [contact.hostKey];
+const REFUSED = [
+  { file: 'other-port', says: /write_files: Port moves sshd.*\n.*runcmd: ufw is enabled without a rule for SSH/ },
+  { file: 'password-sudo', sshUser: 'ops', says: /users: ops cannot use sudo without a password/ },
+  { file: 'manual', says: /closes the login of root, which belt uses\. Set ssh_user: ops/ },
+];
 
-  const connect = (privateKey = cluster.ssh.privateKey): Promise<SshConnection> =>
-    waitForSsh({
-      host: machine.publicIpv4!,
-      port: machine.sshPort,
-      user: 'debian',
-      privateKey,
-      machine: machine.name,
-      hostKey: { pinned: keys },
-      signal: AbortSignal.timeout(120_000),
-      budgetMs: 90_000,
-      mayLackKey: true,
-    });
+const FAILING = `#cloud-config
+runcmd:
+  - mount /dev/no-such-disk /mnt
+power_state: { mode: reboot }
+`;
 
-  beforeAll(async () => {
-    await belt('cluster new --driver generic c');
-    // A cloud gives its user the cluster's key.
-    const key = readFileSync(path.join(folder, '.belt/c/ssh_key.pub'), 'utf8').trim();
-    await cluster.create([['c0', 'x']]);
-    machine = { ...cluster.machine('c0'), sshUser: 'debian' };
-    const files: Record<string, string> = {
-      '/var/lib/cloud/seed/nocloud/user-data': mergeCloudInit(contact.userData, mine, 'mine', yaml),
-      '/var/lib/cloud/seed/nocloud/meta-data': JSON.stringify({
-        'instance-id': 'belt-1',
-        'local-hostname': 'c0',
-        'public-keys': [cluster.ssh.publicKey, key],
-      }),
-      // The container's network and package sources are the host's affair; languages are none of its packages.
-      '/etc/cloud/cloud.cfg.d/99-machine.cfg': JSON.stringify({
-        datasource_list: ['NoCloud', 'None'],
-        network: { config: 'disabled' },
-        apt: { preserve_sources_list: true },
-        locale: false,
-      }),
-    };
-    const write = Object.entries(files).map(
-      ([file, text]) =>
-        `mkdir -p "$(dirname ${file})" && echo ${Buffer.from(text).toString('base64')} | base64 -d > ${file}`,
-    );
-    // From now on nobody comes in as root, and no host key is left that cloud-init has not put there.
-    const said = await cluster.on(
-      'c0',
-      [
-        'set -e',
-        'apt-get update -qq',
-        'DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends cloud-init >/dev/null',
-        ...write,
-        ': > /root/.ssh/authorized_keys',
-        'rm /etc/ssh/ssh_host_*',
-        'cloud-init clean',
-      ].join('\n'),
-    );
-    expect(said.code, said.stderr).toBe(0);
-    await cluster.driver.power([machine.id], 'reboot', AbortSignal.timeout(60_000));
-  });
-  afterAll(async () => {
-    await cluster.close();
-    rmSync(folder, { recursive: true });
-  });
+/** The controller on the manager reaches the cloud's fake through a relay. */
+async function withController(site, action) {
+  const { session } = site;
+  const port = Number(new URL(session.setup.env.DIGITALOCEAN_API_URL).port);
+  const relay = relayTo(() => connect(port, '127.0.0.1')).listen(relaySocket(port));
+  const namespace = session.lab.namespaceOf((await site.host('mg0')).name);
+  const stopRelay = await serve(namespace, './relay.ts', '127.0.0.1', port);
+  try {
+    await session.belt('controller install --yes --every 5s');
+    await action();
+  } finally {
+    console.log((await site.console('mg0', 'journalctl -u belt-controller -n 40 -o cat')).stdout);
+    stopRelay();
+    relay.close();
+  }
+}
 
-  test('shows the key of the user data, lets the cloud’s user in and makes it root by sudo', async () => {
-    await using connection = await connect();
-    expect(
-      (await connection.exec('cloud-init status --wait >/dev/null; cloud-init status; sudo -n id -un')).stdout,
-    ).toBe('status: done\nroot\n');
-    await expect(
-      waitForSsh({
-        host: machine.publicIpv4!,
-        port: machine.sshPort,
-        user: 'root',
-        privateKey: cluster.ssh.privateKey,
-        hostKey: { pinned: keys },
-        signal: AbortSignal.timeout(10_000),
-        budgetMs: 0,
-        mayLackKey: true,
-      })
-        .then((open) => open.exec('true'))
-        .then(({ code }) => code === 0),
-    ).resolves.toBe(false);
-  });
+describe.skipIf(skipReason !== null)('machines that boot with a cloud-config', { timeout: 1_500_000 }, () => {
+  test.for(FILES)('become nodes with $file', (sample) => withFirstBootSite(sample, (site) => runMainJob(site, sample)));
 
-  test('lets in every key of the configuration, not the cloud’s one alone', async () => {
-    await using connection = await connect(other.privateKey);
-    expect((await connection.exec('id -un')).stdout).toBe('debian\n');
-  });
+  test('are not ordered with a file that belt cannot follow', () =>
+    withFirstBootSite({}, async (site) => {
+      for (const { file, sshUser, says } of REFUSED) {
+        site.declare(cloudConfig(file), { sshUser });
+        expect(await site.session.tryBelt('apply --yes')).toMatchObject({
+          code: 2,
+          stderr: expect.stringMatching(says),
+        });
+      }
+      expect(site.session.lab.hosts()).toEqual([]);
+    }));
 
-  test('first contact replaces the key; a reboot keeps the machine’s own', async () => {
-    const pinned: HostKeyRecord[] = [];
-    await using connection = await connect();
-    await takeOwnKey({
-      machine,
-      connection,
-      signal: AbortSignal.timeout(60_000),
-      injected: keys,
-      pin: (record) => Promise.resolve(void pinned.push(record)),
-      now: Date.now,
-    });
-    keys = pinned.at(-1)!.keys;
-    expect(keys).not.toContain(contact.hostKey);
-    await cluster.driver.power([machine.id], 'reboot', AbortSignal.timeout(60_000));
-    await using again = await connect();
-    expect(again.hostKey.openssh).toBe(keys[0]);
-  });
+  test('are replaced by the controller', () =>
+    withFirstBootSite({}, async (site) => {
+      await runMainJob(site, { file: 'manual', sshUser: 'ops' });
 
-  test('belt bootstrap goes in as that user, and a second run finds runtime, agent and key as wanted', async () => {
-    writeFileSync(
-      path.join(folder, '.belt.yml'),
-      `driver: generic\nengine: none\ngeneric:\n  hosts:\n    - {name: c0, address: ${machine.publicIpv4}, user: debian}\n`,
-    );
-    await belt('create any c0');
-    expect(await belt('bootstrap c0')).toMatch(/^c0: done: install Node\.js, .*start the agent\n$/);
-    expect(await belt('bootstrap c0')).toBe('c0: nothing to do\n');
-    await belt('swarm init c0');
-    expect(
-      (JSON.parse(await belt('swarm nodes --json')) as { name: string; status: string }[]).map(({ name, status }) => [
-        name,
-        status,
-      ]),
-    ).toEqual([['c0', 'ready']]);
-    await using connection = await connect();
-    expect(
-      (
-        await connection.exec(
-          'sudo -n sh -c "/opt/belt/node --version; systemctl is-active belt-agent; sha256sum /opt/belt/node; cat /opt/belt/node.sha256"',
-        )
-      ).stdout,
-    ).toMatch(/^v24\.\d+\.\d+\nactive\n([0-9a-f]{64}) .*\n\1\s*$/);
-  });
+      await withController(site, async () => {
+        site.session.setup.destroy('web1');
+        await until('another worker is ready', 600_000, async () => {
+          const workers = site.session.lab.hosts().filter(({ hostname }) => hostname.startsWith('web'));
+          const nodes = await site.dockerNodes();
+          return workers.length === 1 && nodes.length === 2 && nodes.every((node) => node.endsWith('Ready Active'));
+        });
+      });
+      const [worker] = (await site.dockerNodes())[1].split(' ');
+      await site.expectPageFrom(worker);
+    }));
+
+  test('do not join after a failed command until they are accepted, although a reboot has cleared its status', () =>
+    withFirstBootSite({}, async (site) => {
+      const { session } = site;
+      site.declare('#cloud-config\n', { workers: 0 });
+      await session.belt('apply --yes');
+
+      site.declare(FAILING);
+      for (const _ of ['first run', 'rerun']) {
+        const { code, stderr } = await session.tryBelt('apply --yes');
+        expect(code).not.toBe(0);
+        expect(stderr).toMatch(/cloud-init failed on web1: runcmd failed: .*no-such-disk/);
+      }
+      expect(await site.dockerNodes()).toEqual(['mg0 Ready Active']);
+      expect((await session.tryBelt('swarm status --json')).stdout).toContain('join/web1');
+      expect((await session.tryBelt('doctor --json')).stdout).toContain('cloud-init/web1');
+
+      await session.belt('bootstrap --accept-cloud-init web1');
+      await session.belt('apply --yes');
+      expect(await site.dockerNodes()).toEqual(['mg0 Ready Active', 'web1 Ready Active']);
+      expect((await session.tryBelt('doctor --json')).stdout).not.toContain('cloud-init/');
+    }));
+
+  test('join drained in a recovery after a failed command', () =>
+    withFirstBootSite({}, async (site) => {
+      const { session } = site;
+      site.declare('#cloud-config\n', { workers: 0 });
+      await session.belt('apply --yes');
+      await session.belt('backup create --to safe');
+
+      site.write('cloud-init.yaml', FAILING);
+      session.setup.destroy('mg0');
+      const { code, stderr } = await session.tryBelt('recover --from safe --allow-data-loss --yes');
+      expect(code).toBe(3);
+      expect(await site.dockerNodes()).toEqual(['mg0 Ready Drain']);
+
+      const [, next] = /^next: (.*)$/m.exec(stderr);
+      await session.runShell(next.replaceAll(/(^|&& )belt /g, `$1'${session.program}' `));
+      expect(await site.dockerNodes()).toEqual(['mg0 Ready Active']);
+    }));
+
+  test('do not get the operator banned by a file that closes the login out of sight', () =>
+    withFirstBootSite({}, async (site) => {
+      const hidden = Buffer.from('echo PermitRootLogin no >/etc/ssh/sshd_config.d/00.conf; systemctl restart ssh');
+      const text = cloudConfig('manual')
+        .replace(/ {6}(PermitRootLogin|AllowUsers) .*\n/g, '')
+        .replace(/power_state.*/, `  - echo ${hidden.toString('base64')} | base64 -d | sh`);
+      site.declare(text, { workers: 0 });
+
+      for (let run = 0; run < 5; run += 1)
+        expect((await site.session.tryBelt('apply --yes')).stderr).toMatch(/rejected the SSH key.*cloud_init/s);
+      expect((await site.console('mg0', 'fail2ban-client get sshd banned')).stdout).toBe('[]\n');
+    }));
+
+  test('get their own host key again after a rebuild in the console', () =>
+    withFirstBootSite({}, async (site) => {
+      const { session } = site;
+      site.declare(cloudConfig('own-keys'), { sshUser: 'ops' });
+      await session.belt('apply --yes');
+
+      const { name, publicIpv4, boot } = await site.host('web1');
+      await session.lab.rebuild(name);
+      await session.belt('bootstrap --accept-new-host-key web1');
+
+      const shown = (await session.shell(`ssh-keyscan -t ed25519 ${publicIpv4}`)).stdout.match(/AAAA\S+/)[0];
+      expect(boot.userData).toMatch(/ed25519_public: .*AAAA/);
+      expect(boot.userData).not.toContain(shown);
+      await session.belt('exec web1 -- true');
+    }));
 });

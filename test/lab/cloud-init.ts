@@ -1,9 +1,8 @@
 /** Debian's cloud-init in the lab's machines. It reads what the cloud's fake has received from a NoCloud seed. */
 import type { FirstBoot } from './machines.ts';
 
-/** The lab owns the network and the package sources. No data source may ask a metadata service. */
+/** The lab owns the network and the package sources. */
 const IMAGE_CONFIG = {
-  datasource_list: ['NoCloud', 'None'],
   network: { config: 'disabled' },
   apt: { preserve_sources_list: true },
   locale: false,
@@ -11,12 +10,13 @@ const IMAGE_CONFIG = {
   resize_rootfs: false,
 };
 
-/** Adds cloud-init to an image, with the packages that cloud images have beside it. */
+/** Adds cloud-init to an image, with the packages that cloud images have beside it. It asks no metadata service. */
 export const INSTALL_CLOUD_INIT = `set -e
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -q
 apt-get install -q -y --no-install-recommends cloud-init cloud-guest-utils curl libatomic1 tzdata
 rm -rf /var/lib/apt/lists/* /var/cache/apt/archives/*.deb
+echo 'datasource_list: [NoCloud, None]' >/etc/cloud/cloud.cfg.d/90-source.cfg
 echo '${JSON.stringify(IMAGE_CONFIG)}' >/etc/cloud/cloud.cfg.d/90-lab.cfg`;
 
 /** The lab connects a machine after it has started, so this waits for the network as cloud-init would. */
