@@ -11,6 +11,44 @@ fill_queue() {
   done < <(items)
 }
 
+# Drops the queued items that have passed on this commit, and has run_queued record the others. Uncommitted changes are
+# no commit, so such a run neither resumes nor records.
+resume_queue() {
+  local commit changes item passed rest=()
+  commit=$(git -c safe.directory='*' rev-parse HEAD) && changes=$(git -c safe.directory='*' status --porcelain) || return
+  [ -z "$changes" ] || { echo 'The working tree has changes, so this run is not recorded.'; return 0; }
+
+  record=${BELT_GATE_DIR:-/var/lib/belt-gate}/$commit
+  mkdir -p "$record" && touch "$record/passed.tsv" "$record/failed.tsv" || return
+  cp "$record/failed.tsv" "${results:?}/earlier-failures.tsv" || return
+  for item in "${queue[@]}"; do
+    passed=$(row_of "${item%% *}" "$record/passed.tsv")
+    if [ -z "$passed" ]; then rest+=("$item"); else echo "$passed" >>"$results/steps.tsv"; fi
+  done
+  echo "$((${#queue[@]} - ${#rest[@]})) of ${#queue[@]} items have passed on this commit, according to $record."
+  queue=("${rest[@]}")
+}
+
+# row_of NAME FILE: prints the last row of a step.
+row_of() { awk -F '\t' -v name="$1" '$1 == name { row = $0 } END { printf "%s", row }' "$2"; }
+
+# record_item NAME: keeps the item's row and report beyond this run.
+record_item() {
+  local name seconds limit status report kept='' outcome=failed
+  IFS=$'\t' read -r name seconds limit status report <<<"$(row_of "$1" "$results/steps.tsv")"
+  if [ -n "$report" ]; then
+    kept=$(mktemp "$record/report-XXXXXX") || return
+    [ ! -e "$report" ] || cp "$report" "$kept"
+  fi
+
+  # The summary also fails a step for a missing report or an unlisted skip.
+  local folder
+  folder=$(mktemp -d "$results/item-XXXXXX") || return
+  printf '%s\t%s\t%s\t%s\t%s\n' "$name" "$seconds" "$limit" "$status" "$kept" >"$folder/steps.tsv"
+  if node scripts/sum-results.ts "$folder" >/dev/null; then outcome=passed; fi
+  cat "$folder/steps.tsv" >>"$record/$outcome.tsv"
+}
+
 # queued PARTS: whether the queue has an item of these parts, such as 'lab|vm'.
 queued() { grep -E "^($1)/" < <(printf '%s\n' "${queue[@]}") >/dev/null; }
 
@@ -27,6 +65,7 @@ run_queued() {
       deferred/* | engines/* | large/* | openstack/*) suite "$name" "$limit" bash -c "$command" ;;
       *) step "$name" "$limit" bash -c "$command" ;;
     esac
+    [ -z "${record-}" ] || record_item "$name"
   done
 }
 

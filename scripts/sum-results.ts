@@ -1,9 +1,10 @@
 /**
  * `sum-results.ts FOLDER SECONDS` ends a CI run with its times, its failures and `N passed, N failed, N skipped`.
  * FOLDER has the `steps.tsv` of `.ci/steps.sh`. A missing or empty report is a failure, and so is a skip that
- * `test/skips.json` does not list. Failures come last, because often only the end of a log is kept.
+ * `test/skips.json` does not list. Failures come last, because often only the end of a log is kept. Those of earlier runs
+ * on the same commit, in `earlier-failures.tsv`, are listed too, but do not count.
  */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { JsonTestResult, JsonTestResults } from 'vitest/node';
 
@@ -73,15 +74,31 @@ function addReport(step: string, report: string): void {
   }
 }
 
+function stepsIn(file: string): string[][] {
+  const lines = readFileSync(file, 'utf8').split('\n');
+  return lines.filter(Boolean).map((line) => line.split('\t'));
+}
+
+function addStep([step = '', , , status, report]: readonly string[]): void {
+  if (report) addReport(step, report);
+  if (status !== '0') fail(`step ${step} ${status === '124' ? 'timed out' : `exited with ${status}`}`);
+}
+
 const row = (figure: number | string, text: string): void => console.log(`${String(figure).padStart(7)}  ${text}`);
 
 const [folder = '.', totalSeconds = ''] = process.argv.slice(2);
+const earlier = path.join(folder, 'earlier-failures.tsv');
+if (existsSync(earlier)) for (const step of stepsIn(earlier)) addStep(step);
+const earlierFailures = failures.splice(0);
+passed = 0;
+skipReasons.length = 0;
+fileTimes.length = 0;
+
 console.log('\nSECONDS  LIMIT  STEP');
-for (const line of readFileSync(path.join(folder, 'steps.tsv'), 'utf8').split('\n').filter(Boolean)) {
-  const [step = '', seconds = '', limit = '', status, report] = line.split('\t');
-  row(seconds, `${limit.padStart(5)}  ${step}${status === '0' ? '' : '  FAILED'}`);
-  if (report) addReport(step, report);
-  if (status !== '0') fail(`step ${step} ${status === '124' ? 'timed out' : `exited with ${status}`}`);
+for (const step of stepsIn(path.join(folder, 'steps.tsv'))) {
+  const [name, seconds = '', limit = '', status] = step;
+  row(seconds, `${limit.padStart(5)}  ${name}${status === '0' ? '' : '  FAILED'}`);
+  addStep(step);
 }
 row(totalSeconds, '       total');
 
@@ -92,6 +109,7 @@ if (skipReasons.length > 0) console.log('\nSKIPPED  REASON');
 for (const [reason, all] of Map.groupBy(skipReasons, String)) row(all.length, reason);
 
 console.log();
+for (const failure of earlierFailures) console.log(`FAILED IN AN EARLIER RUN: ${failure}`);
 for (const failure of failures) console.log(`FAILED: ${failure}`);
 console.log(`${passed} passed, ${failures.length} failed, ${skipReasons.length} skipped`);
 process.exitCode = failures.length === 0 ? 0 : 1;
