@@ -3,6 +3,7 @@
  * cloud's SDK is loaded for another.
  */
 import type { ClusterState } from '../src/state/state.ts';
+import type { DeclaredKeys } from '../src/config/classes.ts';
 import type { DriverBlock } from '../src/config/top-level-keys.ts';
 import type { Activation, QuotaReader } from '../src/provision/quota.ts';
 import type { Driver, OptionContext, HostAccess } from '../src/provision/driver.ts';
@@ -83,8 +84,18 @@ interface Registered {
  * A block whose schema is one `v.strictObject`; the cast is because valibot's object types are invariant in their
  * entries.
  */
-function block(name: string, schema: unknown, environment: DriverBlock['environment'] = {}): DriverBlock {
-  return { name, schema: schema as DriverBlock['schema'], environment };
+/** Rejects a schema with a key that `src/config/classes.ts` does not declare. The compiler's error names the key. */
+type DeclaredSchema<Name, Entries> = {
+  readonly entries: Entries &
+    Record<Exclude<keyof Entries, DeclaredKeys[Name extends keyof DeclaredKeys ? Name : 'plugin']>, never>;
+};
+
+function block<const Name extends string, Entries>(
+  name: Name,
+  schema: DeclaredSchema<Name, Entries>,
+  environment: DriverBlock['environment'] = {},
+): DriverBlock {
+  return { name, schema: schema as unknown as DriverBlock['schema'], environment };
 }
 
 /** The network zones of Hetzner's locations, for previews. A create reads them from the API. */
@@ -245,7 +256,11 @@ export const DRIVERS: Readonly<Record<string, Registered>> = {
     networkOfRegion: (region) => `hetzner:${HETZNER_ZONES[region.slice(0, 3)] ?? region}`,
   },
   generic: {
-    block: async () => block('generic', (await import('./generic/options.ts')).GenericOptions),
+    block: async () => {
+      const { GenericOptions, HostBlock } = await import('./generic/options.ts');
+      HostBlock satisfies DeclaredSchema<'host', typeof HostBlock.entries>;
+      return block('generic', GenericOptions);
+    },
     complete: async (options, context) => (await import('./generic/aliases.ts')).withAliases(options, context),
     create: async (options, access) => (await import('./generic/driver.ts')).createDriver(options, access),
     listsAtOnce: true,

@@ -5,19 +5,20 @@
 # (default: local). Credentials alone never select a cloud.
 #driver: local
 
-# Region for new machines, unless the driver's block sets one. Several regions are assigned in turn.
+# Region of the machines, unless the driver's block sets one. Several regions are assigned in turn.
 #region: sgp1,nyc3,fra1
 
-# Image for new machines, unless the driver's block sets one.
+# Image of the machines, unless the driver's block sets one.
 #image: debian-13-x64
 
-# SSH user, unless the driver's block sets one.
+# SSH user, unless the driver's block sets one. belt uses it on existing machines too, so `belt apply` and `belt cluster
+# update` refuse a user that one of them rejects.
 #ssh_user: root
 
 # Additional SSH key of the cloud account, unless the driver's block sets one.
 #ssh_key_fingerprint: 3b:16:bf:e4:8b:00:8b:b8:59:8c:a9:d3:f0:19:45:fa
 
-# Public keys to authorize in addition to the cluster's own key.
+# Public keys to authorize in addition to the cluster's own key. A removed key still logs in on existing machines.
 #ssh_keys:
 #  - ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKlPcpBnzv3sGwrkISTvVVkZvjlPZ3gMUmfe1AzkpYP9 you@example.com
 
@@ -97,7 +98,8 @@
 # How engines connect: private (one private network), mesh (WireGuard across regions, clouds and public addresses) or auto (default).
 #network: auto
 
-# Addresses that may reach ports 22, 2376 and 2378. Required on clouds. anywhere opens only 22 and 2378.
+# Addresses that may reach ports 22, 2376 and 2378. Required on clouds. anywhere opens only 22 and 2378. It does not
+# protect your own servers, where belt never filters these ports.
 #allow_from: [203.0.113.7]
 
 # Who may reach the managers' port 2378 from other networks: listed (default: each member's address) or anywhere.

@@ -4,7 +4,8 @@ import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 
 import { driverBlocks } from '../drivers/registry.ts';
-import { classOfKey } from '../src/config/classes.ts';
+import { CLASSES, classOfKey, declarationOf, reachOf } from '../src/config/classes.ts';
+import type { Reach } from '../src/config/reach.ts';
 import { ERROR_CODES } from '../src/errors.ts';
 import { CONFIG_KEYS, exampleDescriptions } from './schemas.ts';
 
@@ -53,11 +54,54 @@ function showsExample(description: string, example: unknown, kind: string): bool
   return !/default|such as| or auto/i.test(description) && code(example) !== '`[]`' && code(example).length <= 32;
 }
 
-function keyItem(key: string, { description, default: fallback }: Schema, example: unknown, kind = 'fact'): string {
-  const parts = [
-    kind === 'fact' ? `- ${code(key)}:` : `- ${code(key)} (${kind}):`,
-    prose(description).replace(/[^.]$/, '$&.'),
-  ];
+/** The mark of each kind of reach, and its meaning. */
+const REACHES: Readonly<Record<Exclude<Reach['kind'], 'none'>, readonly [mark: string, meaning: string]>> = {
+  applied: [
+    'applied',
+    '`belt apply` changes existing machines in place. `belt cluster update` does that too, or prints the command.',
+  ],
+  command: ['by command', 'Existing machines require a further command, which belt prints.'],
+  replaces: [
+    'replaces',
+    "`belt apply` replaces those machines of a group that no longer match. A group's own key wins.",
+  ],
+  new: [
+    'new machines',
+    'Existing machines stay as they are. `belt plan`, `belt apply` and `belt cluster update` warn about that.',
+  ],
+  fixed: ['new swarm', 'A running swarm cannot change it.'],
+};
+
+const marksOf = ({ kind }: Reach): string[] => (kind === 'none' ? [] : [REACHES[kind][0]]);
+
+/** The marks of a top-level key or a driver's key. */
+function keyMarks(key: string): string[] {
+  const kind = classOfKey(key) ?? 'fact';
+  return [...(kind === 'fact' ? [] : [kind]), ...marksOf(reachOf(key))];
+}
+
+const marked = (key: string, marks: readonly string[]): string =>
+  marks.length === 0 ? code(key) : `${code(key)} (${marks.join(', ')})`;
+
+/** Names the built-in drivers that use a key, or those that do not if they are fewer. */
+function driversNote(key: string): string[] {
+  const users = declarationOf(key)?.drivers?.filter((name) => name !== 'plugin');
+  if (users === undefined) return [];
+
+  const others = Object.keys(CLASSES.drivers).filter((name) => !users.includes(name));
+  return [others.length < users.length ? `Not used by ${others.join(', ')}.` : `Only used by ${users.join(', ')}.`];
+}
+
+interface KeyFacts {
+  readonly marks: readonly string[];
+  readonly example?: unknown;
+  readonly kind?: string | undefined;
+  readonly notes?: readonly string[];
+}
+
+function keyItem(key: string, { description, default: fallback }: Schema, facts: KeyFacts): string {
+  const { marks, example, kind = 'fact', notes = [] } = facts;
+  const parts = [`- ${marked(key, marks)}:`, prose(description).replace(/[^.]$/, '$&.'), ...notes];
 
   if (fallback !== undefined) parts.push(`Default: ${code(fallback)}`);
   else if (showsExample(description ?? '', example, kind)) parts.push(`Example: ${code(example)}`);
@@ -74,7 +118,10 @@ function keyItems(properties: Schema['properties'] = {}, examples: Values = {}, 
     const kind = classOfKey(prefix + key);
     const variables = ONLY_VARIABLES.exec(schema.description ?? '')?.[1];
     if (kind === 'credential' && variables !== undefined) credentials.push(`${code(key)} ${prose(variables)}`);
-    else if (schema.description !== OVERRIDE) items.push(keyItem(key, schema, examples[key], kind));
+    else if (schema.description !== OVERRIDE) {
+      const facts = { marks: keyMarks(prefix + key), example: examples[key], kind, notes: driversNote(prefix + key) };
+      items.push(keyItem(key, schema, facts));
+    }
   }
 
   if (credentials.length > 0) items.push(`- Credentials: ${credentials.join(', ')}`);
@@ -117,12 +164,14 @@ function mappingForm(schema: Schema): Schema {
   return { properties: Object.fromEntries(Object.entries(properties).map(([key, one]) => [key, mappingForm(one)])) };
 }
 
-function nestedItems({ properties = {} }: Schema, prefix: string): string[] {
-  return Object.entries(properties).flatMap(([key, schema]) =>
-    schema.properties === undefined
-      ? keyItem(prefix + key, schema, undefined)
-      : nestedItems(schema, `${prefix}${key}.`),
-  );
+/** `reaches` has the outermost keys. The keys inside one share its reach. */
+function nestedItems({ properties = {} }: Schema, reaches: Readonly<Record<string, Reach>>, prefix = ''): string[] {
+  return Object.entries(properties).flatMap(([key, schema]) => {
+    if (schema.properties !== undefined) return nestedItems(schema, reaches, `${prefix}${key}.`);
+
+    const reach = reaches[(prefix + key).split('.')[0] ?? ''];
+    return keyItem(prefix + key, schema, { marks: reach === undefined ? [] : marksOf(reach) });
+  });
 }
 
 const CONFIGURATION_INTRO = `# Configuration
@@ -137,6 +186,15 @@ belt reads each key from the first of these sources that sets it. \`belt cluster
 A key that is marked as a credential or preference stays on your computer. Any other is
 [stored in the cluster](../guides/access.md), whose value replaces an unedited one in these files. belt asks once before
 it sends credentials to an address from a file, which \`belt cluster config --trust\` approves in advance.
+
+## Changes and existing machines
+
+A key's mark says how a new value reaches the machines that exist already. A key without one of these marks sets nothing
+on a machine.
+
+${table(['Mark', 'Meaning'], Object.values(REACHES)).join('\n')}
+belt warns about a key or block that none of the cluster's drivers uses, without changing the exit code. Because
+\`.belt.yml\` may serve several clusters, only \`belt cluster config\` warns about the keys there.
 
 ## Other environment variables
 
@@ -156,13 +214,17 @@ const CLUSTER_FILE_KEYS = ['cluster', 'store', 'members', 'limits', 'prepare', '
 
 function clusterFileSection(keys: Required<Schema>['properties']): string[] {
   const properties = Object.fromEntries(CLUSTER_FILE_KEYS.map((key) => [key, mappingForm(keys[key] ?? {})]));
-  const entryItems = (key: string): string[] => [...nestedItems(keys[key]?.additionalProperties ?? {}, ''), ''];
+  const reaches = Object.fromEntries(Object.entries(CLASSES.clusterFile).map(([key, { reach }]) => [key, reach]));
+  const entryItems = (key: string, own: Readonly<Record<string, Reach>> = {}): string[] => [
+    ...nestedItems(keys[key]?.additionalProperties ?? {}, own),
+    '',
+  ];
   return [
     '## Cluster file\n',
     'A [cluster file](../guides/cluster-file.md) accepts the keys above, except secrets, and these:\n',
-    ...nestedItems({ properties }, ''),
+    ...nestedItems({ properties }, reaches),
     '\n`backup: off` ends the schedule, and `limits: {}` removes the limits. Each entry under `groups` accepts:\n',
-    ...entryItems('groups'),
+    ...entryItems('groups', CLASSES.group),
     'Each entry under [`load_balancers`](../guides/network.md#load-balancers) accepts:\n',
     ...entryItems('load_balancers'),
   ];
@@ -185,6 +247,9 @@ export async function configurationPage(schemaTexts: readonly string[]): Promise
     ...driverSections(drivers, keys, values),
     'An entry of `generic.hosts` has one of these forms:\n',
     `\`\`\`yaml\n${hosts}\`\`\`\n`,
+    `The keys of a host: ${Object.entries(CLASSES.host)
+      .map(([key, reach]) => marked(key, marksOf(reach)))
+      .join(', ')}.\n`,
     ...clusterFileSection(keysOf('belt.cluster.yml')),
   ].join('\n');
 }

@@ -44,7 +44,7 @@ const Short = v.pipe(
   }),
 );
 
-const HostBlock = v.strictObject({
+export const HostBlock = v.strictObject({
   address: Address,
   /** The machine this host becomes; a host without a name becomes any machine that is asked for. */
   name: v.optional(

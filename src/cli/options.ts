@@ -46,7 +46,7 @@ export const DATA_LOSS = {
 } as const;
 
 /** Unlike `--force`, this consents to nothing else. Operations read it from their workspace. */
-export const LOCKOUT = { 'allow-lockout': flag('Continue even if the firewall then blocks this computer') } as const;
+export const LOCKOUT = { 'allow-lockout': flag('Continue even if belt then cannot reach the machines') } as const;
 export const QUORUM_LOSS = { 'allow-quorum-loss': flag('Continue even if the swarm loses quorum') } as const;
 
 /** Overrides the data guard. */

@@ -51,6 +51,8 @@ export interface ClusterPlan {
     readonly becomes: unknown;
     readonly next: string | null;
   }[];
+  /** Warnings about settings that no driver uses, or that leave existing machines as they are. */
+  readonly notices?: readonly string[];
   /** Everything besides machines and settings that changes. `summary` is the line that `belt plan` prints. */
   readonly resources?: readonly {
     readonly kind: string;

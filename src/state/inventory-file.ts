@@ -19,6 +19,8 @@ const InventoryFile = v.object({
   removed: v.array(v.string()),
   /** The stops and starts that the cluster has not recorded yet. */
   stops: v.optional(v.array(StopEntry)),
+  /** The drivers whose records have a configured `ssh_user`, in place of the user of each machine's image. */
+  driversWithUser: v.optional(v.array(v.string())),
 });
 type InventoryFile = v.InferOutput<typeof InventoryFile>;
 

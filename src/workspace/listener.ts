@@ -17,6 +17,8 @@ export const EVENTS = {
   price: 'note',
   driver_chosen: 'note',
   key_overruled: 'warning',
+  setting_without_effect: 'warning',
+  login_unverified: 'warning',
   setting_outdated: 'warning',
   setting_replaced: 'warning',
   settings_unconfirmed: 'warning',

@@ -1,13 +1,13 @@
-import { ROOT, files } from './runtime/files.ts';
+import { ROOT, files, writeFile } from './runtime/files.ts';
 import { nodeOn } from './world/agents.ts';
 import { rackServer } from './world/hosts.ts';
 import { clock } from './runtime/clock.ts';
 
 const FIRST_SERVERS = ['mg0', 'node1', 'node2'];
 
-export const serversFile = () => `cluster: servers
+export const serversFile = ({ keys = '' }) => `cluster: servers
 driver: generic
-generic:
+${keys}generic:
   hosts: ${JSON.stringify(FIRST_SERVERS.map((name, at) => ({ name, address: `10.0.0.${at + 1}` })))}
 groups:
   managers: { role: manager, topology: 1/1, regions: generic, size: any, names: mg0 }
@@ -66,6 +66,16 @@ export const SERVER_EVENTS = {
       const found = world.named(name).hostRules?.members.join(' ');
       if (found !== members) ledger.fail('membership', `The firewall of ${name} admits ${found}, not ${members}`);
     }
+  },
+  /** A real controller replaces its config.yml with the installation's before each check. */
+  'configure-as-controller': ({ world }, { operator }) => {
+    const { config } = JSON.parse(world.belt.notes.controller.text);
+    writeFile(`${ROOT}/${operator}/shop/.belt/servers/config.yml`, config);
+  },
+  'expect-open-ssh': ({ world, ledger }) => {
+    for (const { name, hostRules } of world.machines)
+      if (hostRules.ports.some((port) => /^(22|2376|2378)\//.test(port)))
+        ledger.fail('membership', `The firewall of ${name} filters ${hostRules.ports}`);
   },
   'rack-servers': ({ world }, { count }) => Array.from({ length: count }, () => newServer(world, 'new')),
   'publish-security-update': ({ world }, { names }) => Object.assign(world, { unpatched: names }),

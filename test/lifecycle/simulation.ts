@@ -33,6 +33,7 @@ import { DRILL_EVENTS } from './drills.ts';
 import { STORY_EVENTS } from './stories/events.ts';
 import { DUTY_EVENTS } from './duties.ts';
 import { LOG_EVENTS } from './logs.ts';
+import { withLoginCheck } from './world/logins.ts';
 import { rackFirstServers, SERVER_EVENTS, serversFile } from './servers.ts';
 import { INVITATION_EVENTS } from './invitations.ts';
 import { DISK_EVENTS } from './disk-steps.ts';
@@ -168,7 +169,7 @@ class Simulation {
   writeClusterFile(set) {
     this.cluster = { ...this.cluster, ...set };
     const onCloud = this.cluster.managers === 'providers' ? providersFile : clusterFile;
-    const content = this.cluster.driver === 'generic' ? serversFile() : onCloud(this.cluster);
+    const content = this.cluster.driver === 'generic' ? serversFile(this.cluster) : onCloud(this.cluster);
     for (const operator of OPERATORS)
       writeFile(`${ROOT}/${operator}/shop/belt.cluster.yml`, content + storeKeys(this.cluster.members));
   }
@@ -300,7 +301,7 @@ class Simulation {
     const { operator } = process;
     const world = this.worldOf(operator);
     return {
-      ...process.io.ports(),
+      ...withLoginCheck(world, process.io.ports()),
       cwd: `${ROOT}/${operator}/shop`,
       env: {
         HOME: `${ROOT}/${operator}`,

@@ -47,6 +47,7 @@ async function applyAndShow(ctx: Context, args: ApplyArgs, edit?: Edit, resumes:
     { file, force, timeoutMs, drainMs, expect, edit, resumes },
     (before) => {
       if (ctx.choice.dryRun || (!ctx.ui.json && hasChanges(before))) showGroupsPlan(ctx, before);
+      else for (const notice of before.notices) ctx.ui.warn(notice);
     },
   );
   if (ctx.choice.dryRun) return;

@@ -90,6 +90,7 @@ export function showGroupsPlan(ctx: Context, plan: GroupsPlan, { withDigest = ct
         WHY: ({ why }) => why,
       });
     for (const { summary } of plan.resources) ui.text(summary);
+    for (const notice of plan.notices) ui.warn(notice);
     for (const wait of waits) ui.warn(formatWaitWithEnd(wait));
     if (others.length > 0) ui.note(`Ignoring machines that belong to no group: ${compressNames(others)}`);
     if (plan.providers.length > 0) ui.text(quorumLine(plan));

@@ -49,7 +49,11 @@ import { PENDING_RECORDS } from '../../swarm/records/pending-nodes.ts';
 import { finishAdmissions } from '../lifecycle/finish-admissions.ts';
 import type { Wait } from '../../planning/groups/observed-state.ts';
 import { rememberRules } from '../../workspace/sync-firewalls.ts';
-import { affectsRules } from '../declaration/config-follow-up.ts';
+import { affectsLogins, affectsRules } from '../declaration/config-follow-up.ts';
+import { verifyLogins } from '../declaration/verify-logins.ts';
+import { followSettings } from '../../workspace/inventory/follow-settings.ts';
+import { SILENT } from '../../workspace/listener.ts';
+import { destroyedBy } from './plan-notices.ts';
 import { pendingError } from '../groups/pending.ts';
 import { isMigration, joinersIn, migrateToMesh, planMeshMigration } from '../upgrade/secure-network.ts';
 import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
@@ -141,6 +145,11 @@ async function planApply(
   if (!hasChanges(plan)) return { ctx, plan, runs, question: null, acts: [] };
 
   requireCurrentSshKey(ctx.ws);
+  if (plan.configuration.some(({ key }) => affectsLogins(key))) {
+    const except = new Set([...destroyedBy(plan.steps), ...hostsToAuthorize(plan.steps)]);
+    await verifyLogins(ctx.ws, await ctx.ws.settings(), { except });
+  }
+
   const acts = actsOfPlan(own, observation);
   await refuseProtectedMachines(ctx.ws, acts);
   const removed = plan.resources.find(({ change }) => change === 'remove');
@@ -204,6 +213,7 @@ export async function applyGroups(
     ctx.ws,
     plan.configuration.map(({ key }) => key),
   );
+  if (plan.configuration.length > 0) await followSettings(ctx.ws.with({ declared: undefined }, { listener: SILENT }));
   const storeDeclaration = (): void => {
     resumeGroups(ctx, request);
     const { current: stored } = groupState;

@@ -2,6 +2,7 @@
 import { type Conflict, type Edit, readDeclared } from '../declaration/declared.ts';
 import { KINDS } from '../resources/kinds.ts';
 import { type EarlyRead, readAhead, recordReads } from '../../workspace/read-ahead.ts';
+import { followSettings } from '../../workspace/inventory/follow-settings.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type GroupContext, openFileContext } from '../groups/context.ts';
 import { refuseLostRegions } from './lost-regions.ts';
@@ -18,6 +19,8 @@ const PLANNING_READS: readonly EarlyRead[] = [
 export async function openContext(ws: Workspace, file?: string, edit?: Edit): Promise<GroupContext> {
   const declared = await readDeclared(ws, file, edit);
   const settings = await declared.ws.settings();
+  // The file may change the login on a bastion, through which the managers are read.
+  await followSettings(declared.ws);
   await readAhead(declared.ws, PLANNING_READS);
 
   const conflicts: Conflict[] = [];

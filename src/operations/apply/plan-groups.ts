@@ -9,7 +9,7 @@ import type { ObservedMember, Wait } from '../../planning/groups/observed-state.
 import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import { type ConfigChange, declaredConfig } from '../../config/cluster-file.ts';
 import { type Step, StepList } from '../../planning/steps/step.ts';
-import { affectsMachines, followUpCommand } from '../declaration/config-follow-up.ts';
+import { commandAfterApply } from '../declaration/config-follow-up.ts';
 import { estimateOf } from '../orders/create-cost.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { duplicateReason } from '../groups/duplicates.ts';
@@ -37,6 +37,7 @@ import { explainPlacement } from '../../planning/topology/explain.ts';
 import { listClusters } from '../../state/find-home.ts';
 import { joinersIn, planMeshMigration, warnOfMigration } from '../upgrade/secure-network.ts';
 import { actsOfRounds } from '../groups/round-consent.ts';
+import { planNotices } from './plan-notices.ts';
 import { planDigest } from './plan-digest.ts';
 
 export interface GroupsPlan extends PlanPrices {
@@ -49,6 +50,8 @@ export interface GroupsPlan extends PlanPrices {
   readonly waits: readonly Wait[];
   /** The configuration keys that change. `next` is the command that applies a change to existing machines. */
   readonly configuration: readonly (ConfigChange & { readonly next: string | null })[];
+  /** The settings that no driver uses, or that leave existing machines as they are. They are no differences. */
+  readonly notices: readonly string[];
   /** The changes of all resource kinds. */
   readonly resources: readonly ResourceChange[];
   readonly loadBalancers: NonNullable<KindPlan['details']>['loadBalancers'];
@@ -127,12 +130,14 @@ export async function planObserved(
     steps: all,
     waits: [...waits, ...kinds.flatMap((kind) => kind.waits ?? [])],
     configuration: [
-      ...changes.map((change) => ({
-        ...change,
-        next: affectsMachines(change.key) ? null : followUpCommand(change.key, remainingNodes),
-      })),
+      ...changes.map((change) => ({ ...change, next: commandAfterApply(change.key, remainingNodes) })),
       ...kinds.flatMap(({ configuration = [] }) => configuration).map((change) => ({ ...change, next: null })),
     ],
+    notices: await planNotices(ctx, {
+      steps: all,
+      changed: changes.map(({ key }) => key),
+      machines: observation.machines,
+    }),
     resources: kinds.flatMap(({ changes }) => changes),
     loadBalancers: kinds.flatMap(({ details }) => details?.loadBalancers ?? []),
     others: [...observed.members.keys()].filter((name) => !owners.has(name)),

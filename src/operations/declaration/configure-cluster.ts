@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
-import { BeltError, cmd, failureIn } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import { editedText, readUserText } from '../../files/user-text.ts';
 import { clusterExists, clusterFiles, viewCluster } from '../../state/cluster.ts';
@@ -24,7 +24,9 @@ import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
 import { placeClaims, knownPlaces } from '../backup-store/store-access.ts';
-import { affectsRules, followUpCommand } from './config-follow-up.ts';
+import { affectsLogins, affectsRules, followUpCommand } from './config-follow-up.ts';
+import { reportSettings, reportUnusedSettings } from './report-settings.ts';
+import { followSettings } from '../../workspace/inventory/follow-settings.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import { protectProject } from '../keys/ignore-files.ts';
 import { classOfKey } from '../../config/classes.ts';
@@ -70,6 +72,7 @@ export async function createCluster(
   } else await newCluster(home, name, ws.command, ws.ports, { settle });
   protectProject(ws);
   await consentToTyped(ws, editConfig('', words, blocks));
+  await reportSettings(ws.with({ cluster: name }), { set: keysSetBy(words.filter(hasValue), '', blocks) });
   return { folder: files.folder, already };
 }
 
@@ -100,9 +103,11 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   const stored = readOrEmpty(config);
   const draft = editConfig(stored, words, blocks, driver, path.relative(ws.ports.cwd, config));
   await requireUsable(ws, { before: stored, after: draft });
+  const allKeys = keysSetBy(words, driver, blocks);
+  if (allKeys.some(affectsLogins)) await verifyDraftLogins(ws, draft);
   // Only the keys, because a value can be a secret.
   endDryRun(ws, stepOn('update', [ws.clusterName], `set ${words.map((word) => word.split('=')[0]).join(', ')}`));
-  const keys = keysSetBy(words, driver, blocks).filter((key) => classOfKey(key) === 'fact');
+  const keys = allKeys.filter((key) => classOfKey(key) === 'fact');
   const unconfirmed = keys.length === 0 ? null : await confirmFacts(ws, { readOnly: true });
   const changesRules = settings !== null && keys.some(affectsRules) && hasFirewalls(ws);
   if (changesRules) {
@@ -122,6 +127,7 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   remember();
   await consentToTyped(ws, typed);
   await requestKeys(ws, keys, { withKeyFiles: settings !== null });
+  await followSettings(ws.with({}, { listener: SILENT }));
   // The rules may be what keeps this computer from the managers, or will afterwards.
   const isUnreachable = changesRules && unconfirmed?.code === 'no_quorum';
   if (keys.length > 0 && !isUnreachable) await publishKeys(ws.with({}), unconfirmed);
@@ -130,7 +136,19 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   if (keys.includes('member_addresses')) await applyMemberAddresses(ws.with({}));
   if (choice !== null) ws.tell('driver_chosen', choice.notice);
   await warnAboutOverrides(ws, given);
-  return { already, rules, next: already ? [] : followUpCommands(ws, words) };
+
+  // The notice about the driver already explains that its block is unused.
+  const set = keysSetBy(given.filter(hasValue), driver, blocks).filter((key) => choice === null || !key.includes('.'));
+  await reportSettings(ws, { set, changed: already ? [] : keysSetBy(given, driver, blocks), before: settings });
+  return { already, rules, next: already ? [] : followUpCommands(ws, allKeys) };
+}
+
+const hasValue = (word: string): boolean => !/^[^=]+=$/.test(word);
+
+/** A configuration that is still invalid has no login to test. */
+async function verifyDraftLogins(ws: Workspace, draft: string): Promise<void> {
+  const settings = await draftSettings(ws, draft).catch(failureIn);
+  if (!isBeltError(settings)) await (await import('./verify-logins.ts')).verifyLogins(ws, settings);
 }
 
 /**
@@ -237,10 +255,10 @@ function driverAfter(
   };
 }
 
-function followUpCommands(ws: WorkspaceView, words: readonly string[]): string[] {
+function followUpCommands(ws: WorkspaceView, keys: readonly string[]): string[] {
   const { files, state } = ws.cluster();
   const nodes = agentCache(files).bootstrapped.filter((name) => Object.hasOwn(state.machines, name));
-  const next = words.flatMap((word) => followUpCommand(word.split('=')[0] ?? '', nodes) ?? []);
+  const next = keys.flatMap((key) => followUpCommand(key, nodes) ?? []);
   return [...new Set(next)];
 }
 
@@ -278,6 +296,7 @@ export async function configurationOf(
       ...placeClaims(ws.cluster().files, knownPlaces(ws)),
     ]);
   }
+  reportUnusedSettings(ws, settings);
   const { driver, driverSource, top } = settings;
   const driverRows = Object.entries(await ws.driverOptions(driver, settings)).map(([key, value]) => {
     const source = inForce(settings, driver, key)?.source ?? 'default';

@@ -13,6 +13,7 @@
  * 3. `planning/machines/inventory.ts` decides which machine has each name, and reports which sources answered. Only a
  *    recorded removal or a successor ends a record, because a machine that a cloud does not list may still run.
  * 4. The result is stored in the folder. If that is locked or read-only, it holds for the command.
+ * 5. `follow-settings.ts` updates the settings that the records copy.
  */
 import { type BeltError, failureIn, isSilence } from '../../errors.ts';
 import { GENERATION_TAG } from '../../machines/generation.ts';
@@ -52,7 +53,17 @@ export async function refreshInventory(
   // The records are a cache, which a command that only reads updates too.
   const writer =
     ws instanceof Workspace ? ws : new Workspace(ws.ports, ws.listener, ws.choice, ws.command, ws.consents);
-  return new Refresh(writer, need, options).run();
+  // The managers may be behind a bastion that is one of the machines, and their answer may change the settings.
+  await followSettings(writer);
+  const inventory = await new Refresh(writer, need, options).run();
+  await followSettings(writer);
+  return { ...inventory, machines: writer.cluster().state.machines };
+}
+
+/** The records of simulated machines copy no setting. */
+async function followSettings(ws: Workspace): Promise<void> {
+  if (Object.values(ws.cluster().state.machines).every(({ driver }) => driver === 'local')) return;
+  await (await import('./follow-settings.ts')).followSettings(ws);
 }
 
 /** Refreshes at least the machines with these names, and returns them as listed. Null if the clouds do not answer. */

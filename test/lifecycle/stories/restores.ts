@@ -2,7 +2,7 @@
 import * as story from './steps.ts';
 
 const { ALWAYS, CREATE, DEPLOY, FROM, HEALTHY, POWER_ON, REPAIR, RESTORE, WORKERS, WRITE } = story;
-const { breaks, declare, edit, killed, lose, ok, powerOff, refused, run, setUp, start, wait } = story;
+const { assume, breaks, byBob, declare, edit, killed, lose, ok, powerOff, refused, run, setUp, start, wait } = story;
 const OLDEST = `backup restore @oldest ${FROM}`;
 const OVERWRITE = 'backup restore --volume shop_data --overwrite';
 
@@ -370,6 +370,29 @@ export const SERVER_STORIES = {
     ok('apply'),
     { do: 'expect-rules', names: ['node1'], members: '10.0.0.1 10.0.0.2 10.0.0.3' },
     ok('plan --detailed-exitcode', 'matches'),
+  ],
+  'apply and the controller use a changed ssh_user': [
+    setUp('controller install --no-heal', assume({ sshUsers: ['ops'] })),
+    declare({ keys: 'ssh_user: opps\n' }),
+    refused('apply', 5, 'for user opps', '--allow-lockout'),
+    declare({ keys: 'ssh_user: ops\n' }),
+    ok('apply', '!warning'),
+    setUp('swarm leave node2', { do: 'configure-as-controller', operator: 'bob' }),
+    byBob(ok('keep --once', 'join node2', '!rejected')),
+    { do: 'flush-rules', name: 'node1' },
+    ok('network apply', '!warning'),
+    { do: 'expect-rules', names: ['node1'], members: '10.0.0.1 10.0.0.2 10.0.0.3' },
+    ok('cluster update ssh_user=opps --allow-lockout'),
+    ok('cluster update ssh_user=ops', '!warning'),
+    ok('plan --detailed-exitcode', '!warning'),
+  ],
+  'allow_from does not protect own servers': [
+    declare({ keys: 'allow_from: [203.0.113.7]\nhetzner: { ipv6: true }\n' }),
+    ok('apply', 'allow_from does not protect your own servers', 'The hetzner block has no effect'),
+    { do: 'expect-open-ssh' },
+    ok('plan --detailed-exitcode', 'allow_from has no effect'),
+    ok('cluster update allow_from=203.0.113.8', 'allow_from does not protect your own servers'),
+    { do: 'expect-open-ssh' },
   ],
   'doctor reports a security update of the engine': [
     setUp({ do: 'publish-security-update', names: ['node1'] }),
