@@ -2,13 +2,14 @@
  * libatomic, the one library of Node.js that minimal systems lack. It comes from the host's package manager, before any
  * other change, so a host that cannot get it stays as it was.
  */
-import { BeltError, isBeltError } from '../errors.ts';
+import { BeltError, cmd, isBeltError } from '../errors.ts';
 import { renderShell } from '../files/template.ts';
 import type { Conversation } from './conversation.ts';
 import { type DesiredState, DIRECT } from './desired-state.ts';
 import type { Facts } from './facts.ts';
 import type { HostFacts } from './host-facts.ts';
 import type { BootstrapBlocker } from './preflight.ts';
+import type { StepTools } from './step.ts';
 
 /** The package's name, by package manager. */
 const PACKAGES: Readonly<Record<string, string>> = {
@@ -37,12 +38,17 @@ export function libatomicScript(proxy: string | undefined): string {
 /** Reports a host whose facts already show that the installation would fail. Pure. */
 export function libatomicBlockers({ host, arch, lacksLibatomic }: Facts, desired: DesiredState): BootstrapBlocker[] {
   if (host === null || !lacksLibatomic) return [];
-  if (packageOf(host) === undefined) return [blocker(host, arch, `belt cannot install packages on ${host.system}`)];
+
+  const { machine } = desired;
+  if (packageOf(host) === undefined)
+    return [blocker(host, { machine, arch }, `belt cannot install packages on ${host.system}`)];
 
   // A proxy does the resolving and connecting.
   if (host.usesProxy || desired.engine.proxy !== undefined) return [];
   const repository = host.unresolved ?? host.unreached;
-  return repository === null ? [] : [blocker(host, arch, `the package repository ${repository} is unreachable`)];
+  return repository === null
+    ? []
+    : [blocker(host, { machine, arch }, `the package repository ${repository} is unreachable`)];
 }
 
 /** Throws `unfit_host` with what the user has to provide if the package manager fails. */
@@ -50,31 +56,39 @@ export async function installLibatomic(
   conversation: Conversation,
   { host, arch }: Facts,
   desired: DesiredState,
-  signal: AbortSignal,
+  { signal, onStep }: Pick<StepTools, 'signal' | 'onStep'>,
 ): Promise<void> {
   try {
     await conversation.send(`${libatomicScript(desired.engine.proxy)}say installed\n`);
-    await conversation.until(['installed'], INSTALL_MS, signal);
+    for (;;) {
+      const { word, rest } = await conversation.until(['begin', 'installed'], INSTALL_MS, signal);
+      if (word === 'installed') return;
+      onStep?.(rest);
+    }
   } catch (error) {
     if (host === null || !isBeltError(error, 'remote_command')) throw error;
 
     const { machine } = desired;
     const cause = error.message.replace(`${machine}: bootstrap failed at runtime: `, '');
-    const { reason, hint } = blocker(host, arch, `its installation failed (${cause})`);
+    const { reason, hint } = blocker(host, { machine, arch }, `its installation failed (${cause})`);
     throw new BeltError('unfit_host', `Cannot bootstrap ${machine}: ${reason}`, { machine, hint, cause: error });
   }
 }
 
 const packageOf = ({ packager }: HostFacts): string | undefined => PACKAGES[packager ?? ''];
 
-function blocker(host: HostFacts, arch: string, obstacle: string): BootstrapBlocker {
+function blocker(
+  host: HostFacts,
+  { machine, arch }: { readonly machine: string; readonly arch: string },
+  obstacle: string,
+): BootstrapBlocker {
   const name = packageOf(host);
   const what = name === undefined ? 'the package that has this library' : `the package ${name}`;
   return {
-    reason: `Node.js requires libatomic.so.1, and ${obstacle}. Install ${what} for ${host.system} (${arch}) on the machine`,
+    reason: `Node.js requires libatomic.so.1, and ${obstacle}. Install ${what} for ${host.system} on ${arch}`,
     hint: {
-      rerun: true,
-      text: 'Without a mirror, download the package on another computer, and copy it to the machine.',
+      commands: [cmd`belt bootstrap --dry-run ${machine}`],
+      text: 'Without a mirror, download it on another computer, and copy it to the machine.',
     },
   };
 }

@@ -31,6 +31,8 @@ export interface StepTools {
   readonly downloadOf: (arch: string) => Promise<Omit<RuntimeDownload, 'proxy'> | null>;
   readonly archiveOf: (target: ArchiveTarget) => Promise<RuntimeArchive>;
   readonly signal: AbortSignal;
+  /** Reports that a step begins, or what it waits for. */
+  readonly onStep?: ((step: string) => void) | undefined;
 }
 
 export interface Exchanged {

@@ -71,7 +71,7 @@ describe('the check before any change', () => {
     ).map(({ reason }) => reason);
 
   test.each([
-    [{ unresolved: 'deb.example' }, /deb\.example is unreachable\. Install the package libatomic1 for .*\(x86_64\)/],
+    [{ unresolved: 'deb.example' }, /deb\.example is unreachable\. Install the package libatomic1 for .* on x86_64/],
     [{ unreached: 'deb.example:80' }, /deb\.example:80 is unreachable/],
     [{ packager: 'pacman' }, /libatomic\.so\.1, and belt cannot install packages/],
   ])('refuses a host with %j', (host, reason) => {

@@ -35,9 +35,9 @@ async function install(
   conversation: Conversation,
   facts: Facts,
   wanted: DesiredState,
-  { machine, seeds, downloadOf, archiveOf, signal }: StepTools,
+  { machine, seeds, downloadOf, archiveOf, signal, onStep }: StepTools,
 ): Promise<Exchanged> {
-  if (facts.lacksLibatomic) await installLibatomic(conversation, facts, wanted, signal);
+  if (facts.lacksLibatomic) await installLibatomic(conversation, facts, wanted, { signal, onStep });
 
   const download = await downloadOf(facts.arch);
   if (download !== null) {
