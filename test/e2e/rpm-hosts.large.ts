@@ -22,6 +22,7 @@ apt-get download -q docker.io containerd runc tini
 for deb in *.deb; do dpkg-deb -x $deb engine; done
 rm -r engine/usr/share
 mkdir -p client/usr/bin && mv engine/usr/bin/docker client/usr/bin/
+apt-get download -q libatomic1 && dpkg-deb -x libatomic1_*.deb atomic && rm -r atomic/usr/share
 getent group docker || groupadd -r docker
 own() { # own NAME FOLDER: a package with the files of the folder
   (cd $2 && find . -type f -o -type l | sed 's/^\\.//; s/.*/"&"/') >files
@@ -44,6 +45,7 @@ END
   rpmbuild -bb --quiet --define '_rpmdir /opt/rpms' --define '_build_id_links none' spec
 }
 if [ $1 = suse ]; then cp -a client/. engine/; own docker engine; else own moby-engine engine; own docker-cli client; fi
+if [ $1 = suse ]; then own libatomic1 atomic; else own libatomic atomic; fi
 createrepo_c -q /opt/rpms
 if [ $1 = fedora ]; then
   mkdir /root/first && cp -a /opt/rpms/. /root/first
@@ -79,8 +81,8 @@ describe.skipIf(skipReason !== null)('hosts with RPM packages', { timeout: 10 * 
       );
     }
     const output = await session.belt(`bootstrap ${hosts.join(' ')}`);
-    expect(output).toMatch(/^fedora: done: .*install Docker Engine \(moby-engine\)/m);
-    expect(output).toMatch(/^suse: done: .*install Docker Engine \(docker\)/m);
+    expect(output).toMatch(/^fedora: done: .*install libatomic.*install Docker Engine \(moby-engine\)/m);
+    expect(output).toMatch(/^suse: done: .*install libatomic.*install Docker Engine \(docker\)/m);
     await session.belt('swarm init fedora');
     await session.belt('swarm join fedora suse');
     await session.shown('fedora', 1, 2);
