@@ -2,14 +2,18 @@
  * libatomic, the one library of Node.js that minimal systems lack. It comes from the host's package manager, before any
  * other change, so a host that cannot get it stays as it was.
  */
-import { BeltError, cmd, isBeltError } from '../errors.ts';
+import { BeltError, cmd, type HintInput, isBeltError } from '../errors.ts';
 import { renderShell } from '../files/template.ts';
 import type { Conversation } from './conversation.ts';
 import { type DesiredState, DIRECT } from './desired-state.ts';
 import type { Facts } from './facts.ts';
 import type { HostFacts } from './host-facts.ts';
-import type { BootstrapBlocker } from './preflight.ts';
 import type { StepTools } from './step.ts';
+
+interface Blocker {
+  readonly reason: string;
+  readonly hint: HintInput;
+}
 
 /** The package's name, by package manager. */
 const PACKAGES: Readonly<Record<string, string>> = {
@@ -36,7 +40,7 @@ export function libatomicScript(proxy: string | undefined): string {
 }
 
 /** Reports a host whose facts already show that the installation would fail. Pure. */
-export function libatomicBlockers({ host, arch, lacksLibatomic }: Facts, desired: DesiredState): BootstrapBlocker[] {
+export function libatomicBlockers({ host, arch, lacksLibatomic }: Facts, desired: DesiredState): Blocker[] {
   if (host === null || !lacksLibatomic) return [];
 
   const { machine } = desired;
@@ -81,7 +85,7 @@ function blocker(
   host: HostFacts,
   { machine, arch }: { readonly machine: string; readonly arch: string },
   obstacle: string,
-): BootstrapBlocker {
+): Blocker {
   const name = packageOf(host);
   const what = name === undefined ? 'the package that has this library' : `the package ${name}`;
   return {
