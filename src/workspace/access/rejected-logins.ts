@@ -5,6 +5,8 @@
 import { hash } from 'node:crypto';
 import { appendFileSync, readFileSync, rmSync } from 'node:fs';
 
+import { attempt } from 'es-toolkit';
+
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { machineUid } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -27,22 +29,17 @@ export function blockedUntil(rejections: readonly Rejection[], login: string, no
   return (recent.at(-REJECTIONS_MAX)?.at ?? now) + WINDOW_MS;
 }
 
-function readIfPresent(file: string): string | null {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    return null;
-  }
-}
+/** Like the history of connections, the count is only a hint, so a temporary directory that is unusable stops no login. */
+const ifPossible = <T>(act: () => T): T | null => attempt(act)[1];
 
-function readRejections(file: string): Rejection[] {
-  const lines = readIfPresent(file)?.split('\n') ?? [];
+function readRejections(file: () => string): Rejection[] {
+  const lines = ifPossible(() => readFileSync(file(), 'utf8'))?.split('\n') ?? [];
   return lines.map((line) => line.split(' ')).map(([at, login = '']) => ({ at: Number(at), login }));
 }
 
 /** A folder without the file cannot rule it out. */
 const mayBan = (cloudInit: string): boolean =>
-  /fail2ban|sshguard|crowdsec/i.test(readIfPresent(cloudInit) ?? 'fail2ban');
+  /fail2ban|sshguard|crowdsec/i.test(ifPossible(() => readFileSync(cloudInit, 'utf8')) ?? 'fail2ban');
 
 /** Makes one attempt, unless it could cause a ban. A rejection names `cloudInit`, the path of the user's file. */
 export async function logInWithoutBan(
@@ -51,7 +48,7 @@ export async function logInWithoutBan(
   options: SshConnectOptions,
   logIn: () => Promise<SshConnection>,
 ): Promise<SshConnection> {
-  const file = historyFile(`rejections ${machineUid(machine)} ${machine.createdAt}`);
+  const file = (): string => historyFile(`rejections ${machineUid(machine)} ${machine.createdAt}`);
   const login = hash('sha256', `${options.user} ${privateKeyOf(options).publicKey}`).slice(0, 16);
   const rejected = (message: string, { retryable }: { retryable: boolean }): BeltError =>
     new BeltError('ssh_auth', `${message}. cloud_init (${cloudInit}) may have closed that login`, {
@@ -72,13 +69,13 @@ export async function logInWithoutBan(
 
   try {
     const connection = await logIn();
-    if (rejections.some((one) => one.login === login)) rmSync(file, { force: true });
+    if (rejections.some((one) => one.login === login)) ifPossible(() => rmSync(file()));
     return connection;
   } catch (error) {
     if (!isBeltError(error, 'ssh_auth')) throw error;
 
     const counts = mayBan(cloudInit);
-    if (counts) appendFileSync(file, `${Date.now()} ${login}\n`);
+    if (counts) ifPossible(() => appendFileSync(file(), `${Date.now()} ${login}\n`));
     throw rejected(error.message, { retryable: error.retryable && !counts });
   }
 }
