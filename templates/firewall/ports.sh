@@ -156,20 +156,25 @@ check_all() {
   done
 }
 
-has_engine_rules() { iptables -w 10 -t nat -S DOCKER >/dev/null 2>&1; }
 # Docker only creates its rules when it starts. The matches u32, bpf and policy belong to its encrypted networks.
-save_engine_rules() {
-  has_engine_rules || return 0
-  iptables-save | grep -E '^(\*|COMMIT$|:DOCKER)|^-A .*(DOCKER|docker0|docker_gwbridge| br-[0-9a-f]{12}|-m (u32|bpf|policy) )' >"$saved"
+engine_rules() {
+  iptables-save -t "$1" 2>/dev/null | grep -E '^:DOCKER|^-A .*(DOCKER|docker0|docker_gwbridge| br-[0-9a-f]{12}|-m (u32|bpf|policy) )' || :
 }
-# Docker's rules return to the top of the shared chains, in their order.
+save_engine_rules() {
+  for table in filter nat mangle raw; do engine_rules "$table" >"$saved.$table"; done
+}
+# A service may flush only some tables. Docker's rules return to the top of the shared chains, in their order.
 restore_engine_rules() {
-  [ -s "$saved" ] || return 0
-  has_engine_rules || awk '
-    $1 == "-A" && $2 !~ /^DOCKER/ { sub(/^-A [^ ]*/, "-I " $2 " " ++count[$2]) }
-    /^\*/ { split("", count) }
-    { print }' "$saved" | iptables-restore -w 10 --noflush
-  rm -f "$saved"
+  for table in filter nat mangle raw; do
+    if [ -s "$saved.$table" ] && ! engine_rules "$table" | grep -q '^-A'; then
+      {
+        echo "*$table"
+        awk '$1 == "-A" && $2 !~ /^DOCKER/ { sub(/^-A [^ ]*/, "-I " $2 " " ++count[$2]) } { print }' "$saved.$table"
+        echo COMMIT
+      } | iptables-restore -w 10 --noflush || echo "Failed to restore Docker's rules in the table $table" >&2
+    fi
+    rm -f "$saved.$table"
+  done
 }
 
 # The service and a firewall's hook can run at the same time.
