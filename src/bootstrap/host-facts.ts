@@ -86,6 +86,8 @@ export interface HostFacts {
   readonly firewall: HostFirewall;
   /** Whether a firewall denies incoming, forwarded or outgoing traffic by default. */
   readonly filtersTraffic: boolean;
+  /** Whether one of its rules may admit the agent's port by its number. */
+  readonly namesAgentPort: boolean;
   /** The digest of belt's rules for that firewall. Null unless they are loaded. */
   readonly openedPorts: string | null;
   /** Whether a flush has removed the running engine's firewall rules. */
@@ -196,6 +198,7 @@ export function parseHost(values: ReadonlyMap<string, readonly string[]>, isSyst
     unreached: one('unreached'),
     firewall: parseFirewall(all('firewall')),
     filtersTraffic: one('firewall') !== null,
+    namesAgentPort: one('agent-port') !== null,
     openedPorts: one('opened-ports'),
     lacksEngineRules: one('engine-rules') === 'missing',
     routes: words('routes').flat(),

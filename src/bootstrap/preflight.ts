@@ -204,6 +204,7 @@ export function hostWarnings(facts: Facts, desired: DesiredState): string[] {
   const { aheadMs, firewall, noExec, memoryMb, fileSystem } = host;
   const hasEngine = desired.engine.kind !== 'none';
   const skipped = skippedConfigKeys(facts, desired);
+  const isOpened = desired.created !== undefined || host.namesAgentPort;
   return [
     ...engineWarnings(host, desired.engine),
     ...(skipped.length > 0
@@ -212,7 +213,7 @@ export function hostWarnings(facts: Facts, desired: DesiredState): string[] {
         ]
       : []),
     ...(aheadMs !== null && Math.abs(aheadMs) > CLOCK_WARNING_MS ? [clockText(aheadMs)] : []),
-    ...(firewall === null || desired.created !== undefined ? [] : [firewallText(firewall, desired)]),
+    ...(firewall === null || isOpened ? [] : [firewallText(firewall, desired)]),
     ...(hasEngine && memoryMb !== null && memoryMb < MEMORY_MIN_MB
       ? [`only ${memoryMb} MB of memory; the agent and Docker Engine use about 200 MB`]
       : []),
@@ -232,7 +233,7 @@ function firewallText(firewall: NonNullable<HostFirewall>, { asRoot, cluster }: 
   const tcp = [ENGINE_PORT, AGENT_PORT].map((port) => `${port}/tcp`);
   const isMesh = cluster.mesh === true;
   const script = isMesh
-    ? openPortsCommand(firewall, [`${MESH_PORT}/udp`, ...tcp], 'belt0')
+    ? openPortsCommand(firewall, [`${MESH_PORT}/udp`, ...tcp], { trustedInterface: 'belt0' })
     : openPortsCommand(firewall, tcp);
   const command = formatCommand(cmd`${asRoot} sh -c ${script}`);
   if (isMesh) return `${firewallName(firewall)} is active. To open the ports that nodes require, run: ${command}`;

@@ -45,35 +45,62 @@ function insertRules(rules: readonly string[]): string[] {
   ];
 }
 
-const isPort = (text: string): boolean => text.includes('/');
+export interface OpeningOptions {
+  /** An interface on which all traffic is allowed. */
+  readonly trustedInterface?: string | undefined;
+  /** The network that may reach the ports. Default: any address. */
+  readonly source?: string | undefined;
+}
 
-function ufwCommands(ports: readonly string[], trustedInterface?: string): string[] {
-  const commands = ports.map((port) => `ufw allow ${isPort(port) ? port : `proto ${port} from any to any`}`);
+interface Port {
+  readonly protocol: string;
+  /** Null for a protocol without ports. */
+  readonly port: string | null;
+}
+
+function parsePort(text: string): Port {
+  const [first = '', protocol] = text.split('/');
+  return protocol === undefined ? { protocol: first, port: null } : { protocol, port: first };
+}
+
+function ufwCommands(ports: readonly Port[], { trustedInterface, source }: OpeningOptions): string[] {
+  const commands = ports.map(({ protocol, port }) => {
+    if (port === null) return `ufw allow proto ${protocol} from ${source ?? 'any'} to any`;
+    if (source === undefined) return `ufw allow ${port}/${protocol}`;
+    return `ufw allow proto ${protocol} from ${source} to any port ${port}`;
+  });
   if (trustedInterface !== undefined) commands.push(`ufw allow in on ${trustedInterface}`);
   return commands;
 }
 
-function firewalldCommands(ports: readonly string[], trustedInterface?: string): string[] {
-  const flags = ports.map((port) => `--add-${isPort(port) ? 'port' : 'protocol'}=${port}`);
+function firewalldCommands(ports: readonly Port[], { trustedInterface, source }: OpeningOptions): string[] {
+  const flags = ports.map(({ protocol, port }) => {
+    if (source === undefined) return port === null ? `--add-protocol=${protocol}` : `--add-port=${port}/${protocol}`;
+    const match = port === null ? `protocol value=${protocol}` : `port port=${port} protocol=${protocol}`;
+    return `--add-rich-rule='rule family=ipv4 source address=${source} ${match} accept'`;
+  });
   const commands = flags.length === 0 ? [] : [`firewall-cmd --permanent ${flags.join(' ')}`];
   if (trustedInterface !== undefined)
     commands.push(`firewall-cmd --permanent --zone=trusted --add-interface=${trustedInterface}`);
   return [...commands, 'firewall-cmd --reload'];
 }
 
-function iptablesCommands(ports: readonly string[], trustedInterface?: string): string[] {
-  const rules = ports
-    .map((one) => one.split('/'))
-    .map(([port, protocol]) => `-p ${protocol === undefined ? port : `${protocol} --dport ${port}`} -j ACCEPT`);
+function iptablesCommands(ports: readonly Port[], { trustedInterface, source }: OpeningOptions): string[] {
+  const from = source === undefined ? '' : `-s ${source} `;
+  const rules = ports.map(
+    ({ protocol, port }) => `${from}-p ${protocol}${port === null ? '' : ` --dport ${port}`} -j ACCEPT`,
+  );
   if (trustedInterface !== undefined) rules.push(`-i ${trustedInterface} -j ACCEPT`);
   return insertRules(rules);
 }
 
 /** A packet must pass every table, so the rules go into the owner's chains. A reload would flush Docker's rules. */
-function nftablesCommands({ chains, file }: Nftables, ports: readonly string[], trustedInterface?: string): string[] {
-  const matches = ports
-    .map((one) => one.split('/'))
-    .map(([port, protocol]) => (protocol === undefined ? `meta l4proto ${port}` : `${protocol} dport ${port}`));
+function nftablesCommands({ chains, file }: Nftables, ports: readonly Port[], options: OpeningOptions): string[] {
+  const { trustedInterface, source } = options;
+  const from = source === undefined ? '' : `ip saddr ${source} `;
+  const matches = ports.map(
+    ({ protocol, port }) => from + (port === null ? `meta l4proto ${protocol}` : `${protocol} dport ${port}`),
+  );
   if (trustedInterface !== undefined) matches.push(`iifname ${trustedInterface}`);
 
   const lines = chains.flatMap((chain) => matches.map((match) => `insert rule ${chain} ${match} accept`));
@@ -82,12 +109,20 @@ function nftablesCommands({ chains, file }: Nftables, ports: readonly string[], 
   return commands;
 }
 
-/** Each of `ports` has the form `51820/udp` or `esp`. `trustedInterface` is an interface on which all traffic is allowed. */
-export function openPortsCommand(firewall: HostFirewall, ports: readonly string[], trustedInterface?: string): string {
-  if (firewall === 'ufw') return ufwCommands(ports, trustedInterface).join(' && ');
-  if (firewall === 'firewalld') return firewalldCommands(ports, trustedInterface).join(' && ');
-  if (firewall === 'iptables' || firewall === null) return iptablesCommands(ports, trustedInterface).join(' && ');
-  return nftablesCommands(firewall, ports, trustedInterface).join(' && ');
+function commandsFor(firewall: HostFirewall, ports: readonly Port[], options: OpeningOptions): string[] {
+  if (firewall === 'ufw') return ufwCommands(ports, options);
+  if (firewall === 'firewalld') return firewalldCommands(ports, options);
+  if (firewall === 'iptables' || firewall === null) return iptablesCommands(ports, options);
+  return nftablesCommands(firewall, ports, options);
+}
+
+/** Each of `ports` has the form `51820/udp` or `esp`. */
+export function openPortsCommand(
+  firewall: HostFirewall,
+  ports: readonly string[],
+  options: OpeningOptions = {},
+): string {
+  return commandsFor(firewall, ports.map(parsePort), options).join(' && ');
 }
 
 /** Joins commands for root into one for `user`. */

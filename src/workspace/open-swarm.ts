@@ -65,6 +65,7 @@ export function openSwarm(
       onTimeout: () => ctx.recent.set(ctx, 'noDockerLeader', true),
     },
     link: ctx.choice.link,
+    unreached: ctx.choice.unreachedAgents,
     agentCheck: ctx.choice.agentCheck,
     knownFailure: (name, record) => ctx.choice.silence?.failureOf(name, record),
     // These directories cannot list the machines in the cloud.

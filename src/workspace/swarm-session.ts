@@ -138,6 +138,7 @@ export async function withSwarmAccess<T>(
     certificateLifetimeMs: certificateLifetime(top.certificate_lifetime?.value, ctx.ports.env),
     raft: raftLimits((top.raft?.value ?? []) as string[]) ?? undefined,
   };
+  const { defects } = ctx.choice;
   const wish = await engineSpec(ctx);
   const routes = await routesOf(ctx);
   const cloudInit = cloudInitFile(ctx, settings);
@@ -181,6 +182,8 @@ export async function withSwarmAccess<T>(
           limit,
           prepared: ctx.choice.prepared ?? new Map(),
           onBootstrapped: (outcomes) => reportBootstraps(ctx, outcomes),
+          defects,
+          onDefect: defects && ((machine, defect) => defects.add(machine, defect)),
           beforeJoin: () => shareControllerKeys(ctx, open),
         },
         open,

@@ -58,6 +58,7 @@ import { type Outages, outagesIn } from '../provision/outages.ts';
 import { guardDisks, guardDriver, guardSnapshots } from './require-grants.ts';
 import type { Machine } from '../machines/machine.ts';
 import type { PlannedBackups } from '../planning/recovery/planned-backup.ts';
+import type { Defects } from '../planning/recovery/defects.ts';
 
 /** The world outside, given by `main.ts`, and by tests. */
 export interface Ports extends RemotePorts {
@@ -178,6 +179,10 @@ export interface Choice {
   readonly agentCheck?: AgentCheck | undefined;
   /** Spares the steps of a recovery their own waits for machines that are presumed lost. */
   readonly silence?: SilenceWatch | undefined;
+  /** Set during a recovery, whose machines join drained if they have a defect. */
+  readonly defects?: Defects | undefined;
+  /** The machines whose agents have not accepted the command's last connection. */
+  readonly unreachedAgents?: Set<string> | undefined;
   /** The backups that the plan of a recovery has named, which its restores use. */
   readonly plannedBackups?: PlannedBackups | undefined;
   /** Authorizes the cluster's key on a host, and returns true, if the confirmed plan says so. */

@@ -39,13 +39,18 @@ source_to() { ip -4 route get "$1" 2>/dev/null | sed -n 's/.* src \([0-9.]*\).*/
 fact outbound "$(source_to 198.51.100.1)"
 fact addresses "$(ip -o address show scope global 2>/dev/null | sed -n 's/.* inet6\{0,1\} \([0-9a-f.:]*\).*/\1/p' | tr '\n' ' ')"
 # include firewall/detect.sh
-[ -n "$r" ] || fact firewall "$(describe_firewalls | tr '\n' '\t')"
+if [ -z "$r" ]; then
+  fact firewall "$(describe_firewalls ports | tr '\n' '\t')"
+  [ -z "$(host_firewalls)" ] || sh /etc/belt-ports/ports.sh check >/dev/null 2>&1 || fact unopened yes
+  fact routes "$(routed_networks)"
+fi
 if [ -z "$r" ] && { sh /etc/belt-firewall/apply.sh check || nft list table inet belt | grep -q 'dport.* drop'; } 2>/dev/null; then
   fact restricted yes
 fi
 if [ -n "$rules" ]; then
   fact iptables "$(iptables -w 5 -S 2>/dev/null | tr '\n' '\t')"
   fact ip6tables "$(ip6tables -w 5 -S 2>/dev/null | tr '\n' '\t')"
+  ! names_agent_port || fact agent-port named
   fact zone "$(timeout 20 firewall-cmd --list-all 2>/dev/null | tr '\n' '\t')"
 fi
 # A refused connection means that the port is open, and nothing listens yet.

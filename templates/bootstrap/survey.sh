@@ -120,12 +120,16 @@ try_source() {
 }
 
 survey_network() {
-  describe_firewalls | head -n 20 | while IFS= read -r line; do say fact firewall "$line"; done
+  firewalls=$(describe_firewalls | head -n 20)
+  if [ -n "$firewalls" ]; then
+    printf '%s\n' "$firewalls" | while IFS= read -r line; do say fact firewall "$line"; done
+    if names_agent_port; then say fact agent-port named; fi
+  fi
   if [ -e /etc/systemd/system/multi-user.target.wants/belt-ports.service ] && sh /etc/belt-ports/ports.sh check </dev/null >/dev/null 2>&1; then
     say fact opened-ports "$(cat /etc/belt-ports/ports.sh /etc/systemd/system/belt-ports.service /etc/belt-ports/rules | sha256sum | cut -c 1-64)"
   fi
   if lacks_engine_rules; then say fact engine-rules missing; fi
-  say fact routes "$(ip -4 route 2>/dev/null | awk '$1 ~ /\// && NR <= 500 { printf "%s ", $1 }')"
+  say fact routes "$(routed_networks)"
   if grep -qsi '^\(export \)\{0,1\}https\{0,1\}_proxy=.' /etc/environment; then say fact proxy there; fi
   # CA6C is port 51820. If belt0 exists, that interface holds the port.
   if [ ! -e /sys/class/net/belt0 ] && grep -qs ': [0-9A-F]*:CA6C ' /proc/net/udp /proc/net/udp6; then say fact mesh-port taken; fi

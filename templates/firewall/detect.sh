@@ -1,7 +1,8 @@
 # shellcheck shell=sh
 # Finds the host's own firewalls. Changes nothing.
 
-# Prints a line for each firewall, or chain, that denies traffic by default:
+# host_firewalls [ports]: prints a line for each firewall, or chain, that denies traffic by default. With `ports`, a chain of
+# nftables also counts if it denies single ports.
 #   ufw
 #   firewalld
 #   iptables CHAIN
@@ -10,7 +11,7 @@ host_firewalls() {
   if grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf; then echo ufw
   elif [ -d /run/firewalld ] && systemctl is-active -q firewalld 2>/dev/null; then echo firewalld
   else denying_iptables; fi
-  denying_nftables
+  denying_nftables "$@"
 }
 
 # A rule that names an address or a port, as those of fail2ban do, is no default.
@@ -30,7 +31,7 @@ denying_iptables() {
 denying_nftables() {
   command -v nft >/dev/null 2>&1 || return 0
   has_iptables=$(iptables -V 2>/dev/null | grep nf_tables && iptables -w 5 -S INPUT >/dev/null 2>&1 && echo yes) || has_iptables=
-  nft -s -t list ruleset 2>/dev/null | awk -v has_iptables="${has_iptables:+yes}" '
+  nft -s -t list ruleset 2>/dev/null | awk -v has_iptables="${has_iptables:+yes}" -v with_ports="${1-}" '
     $1 == "table" { table = $2 " " $3; is_read = ($2 == "inet" || $2 == "ip") && $3 !~ /^(firewalld|belt|belt_probe_.*)$/ }
     !is_read { next }
     $1 == "chain" { chain = table " " $2; is_foreign = has_iptables && table == "ip filter" && $2 ~ /^(INPUT|FORWARD|OUTPUT)$/; next }
@@ -39,6 +40,7 @@ denying_nftables() {
     }
     { sub(/ comment ".*/, ""); gsub(/"[^"]*"/, "") }
     /(^|[ \t])(drop|reject)( with .*)?$/ && !/addr|port|invalid|flags|frag|mark|icmp type|icmpv6 type|protocol icmp|l4proto (ipv6-)?icmp|rate over|@/ { denies[chain] = 1 }
+    with_ports && /dport/ && /(^|[ \t])(drop|reject)( with .*)?$/ && !/saddr/ { denies[chain] = 1 }
     /(jump|goto) / && !/port/ {
       for (at = 1; at < NF; at++) if ($at == "jump" || $at == "goto") { target = $(at + 1); sub(/,$/, "", target); jumps[chain, table " " target] = 1 }
     }
@@ -62,7 +64,7 @@ nftables_file() {
 
 # The lines of `host_firewalls`. For nftables, `saved FILE` follows if that file has the tables.
 describe_firewalls() {
-  described=$(host_firewalls)
+  described=$(host_firewalls "$@")
   [ -n "$described" ] || return 0
   printf '%s\n' "$described"
   case $described in *nftables*) saved_in=$(nftables_file) ;; *) return 0 ;; esac
@@ -73,9 +75,15 @@ describe_firewalls() {
   echo "saved $saved_in"
 }
 
+# Whether a rule may admit the agent's port by its number.
+names_agent_port() { { iptables -w 5 -S; nft -t list ruleset; } 2>/dev/null | grep -w 2378 | grep -qiv 'drop\|reject'; }
+
+routed_networks() { ip -4 route 2>/dev/null | awk '$1 ~ /\// && NR <= 500 { printf "%s ", $1 }'; }
+
 # Whether a flush has removed the rules of the running engine, which only creates them when it starts.
 lacks_engine_rules() {
-  [ -e /sys/class/net/docker0 ] && command -v iptables >/dev/null 2>&1 && ! iptables -w 5 -t nat -S DOCKER >/dev/null 2>&1 &&
+  [ -e /sys/class/net/docker0 ] && command -v iptables >/dev/null 2>&1 &&
+    ! { iptables -w 5 -t nat -S DOCKER && iptables -w 5 -S DOCKER; } >/dev/null 2>&1 &&
     ! grep -qsE '"iptables" *: *false|"firewall-backend" *: *"nftables"' /etc/docker/daemon.json &&
     systemctl is-active -q docker.service 2>/dev/null
 }

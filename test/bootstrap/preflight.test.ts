@@ -283,6 +283,7 @@ test.each<[string, readonly string[], RegExp[]]>([
   ],
   ['iptables', ['firewall iptables INPUT'], [/iptables is active.*-I INPUT -p tcp --dport 2378/]],
   ['a firewall that only filters forwarded packets', ['firewall nftables forward inet filter forward policy'], []],
+  ['a firewall that the owner has opened', ['firewall ufw', 'agent-port named'], []],
   ['a clock a minute off', ['ahead -60000'], [/60 s behind/]],
   ['little memory', ['memory 240000'], [/234 MB of memory/]],
   ['the smallest cloud instance', ['memory 470000'], []],

@@ -11,8 +11,8 @@ const STRANGER = '192.0.2.9';
 
 describe.skipIf(skipReason !== null).each([
   ['private', ['nftables', 'ufw', 'firewalld']],
-  ['mesh', ['iptables', 'nftables', 'firewalld']],
-  ['migrated', ['ufw', 'iptables']],
+  ['mesh', ['iptables', 'firewalld']],
+  ['migrated', ['ufw', 'nftables']],
 ])('%s network:', (network, names) => {
   const session = new Session(`walls-${network}`);
   const [manager, ...workers] = names;

@@ -4,12 +4,11 @@ import { applyNetwork } from '../../operations/network/apply-network.ts';
 import { migrateNetwork } from '../../operations/upgrade/migrate-network.ts';
 import { rotateKeys } from '../../operations/upgrade/rotate-keys.ts';
 import { inspectNetwork } from '../../operations/network/inspect-network.ts';
-import { checkFlows } from '../../operations/network/check-flows.ts';
+import { checkFlows, hasPassed } from '../../operations/network/check-flows.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import { defineCommand } from '../command.ts';
 import { LOCKOUT, readChangeOptions, DATA_FORCE, DRY_RUN, flag, QUORUM_LOSS, ROLLING } from '../options.ts';
-import { blockedFlows } from '../../operations/network/blocked-flows.ts';
 import { showPreview, showChanged } from '../views/steps.ts';
 import { showCheck } from '../views/network-check.ts';
 import { networkDocument, observedDocument } from '../../planning/network/document.ts';
@@ -29,7 +28,7 @@ export const command = defineCommand({
     if (check) {
       const report = await checkFlows(ctx);
       showCheck(ctx.ui, report);
-      return blockedFlows(report).length + report.silent.length === 0 ? EXIT.done : EXIT.partly;
+      return hasPassed(report) ? EXIT.done : EXIT.partly;
     }
     const { plan, firewalls, observed } = await inspectNetwork(ctx);
     for (const warning of observed?.warnings ?? []) ctx.ui.warn(warning);

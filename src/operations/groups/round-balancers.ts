@@ -1,6 +1,6 @@
 /** What the rounds of `belt apply` and `belt keep` do for load balancers. */
 import { failureIn, isBeltError } from '../../errors.ts';
-import type { ObservedState, Wait } from '../../planning/groups/observed-state.ts';
+import type { ObservedMember, ObservedState, Wait } from '../../planning/groups/observed-state.ts';
 import { outdatedReason } from '../../planning/groups/regions.ts';
 import type { Round } from '../../planning/groups/round-planner.ts';
 import type { Step } from '../../planning/steps/step.ts';
@@ -11,6 +11,10 @@ import type { GroupContext } from './context.ts';
 import { isTolerated } from '../../workspace/provider-outage.ts';
 import { scopeOf } from '../../planning/groups/outages.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
+import { failureText } from '../../machines/outcome-error.ts';
+import { DEFECT_TEXTS, defectOf } from '../../planning/recovery/defects.ts';
+import type { Workspace } from '../../workspace/workspace.ts';
+import { retestOverlay } from '../network/confirm-overlay.ts';
 
 interface BalancerOptions {
   readonly action: 'apply' | 'keep';
@@ -66,6 +70,9 @@ export async function replacementFailure(
     const nodes = group.names.flatMap((name) => members.get(name) ?? []).filter(({ node }) => isAgentReady(node));
     const fresh = nodes.filter((member) => outdatedReason(group, member) === null);
     if (fresh.length === 0 || !nodes.some((member) => leaving.has(member.name) && !fresh.includes(member))) continue;
+    const defect = await defectAmong(ws, fresh);
+    if (defect !== null) return { group: group.name, why: defect };
+
     const names = fresh.map(({ name }) => name);
     try {
       await withSwarm(ws, ws.cluster(), (swarm) => awaitReplacements(ws, swarm, names, waitsOf(ctx, options)));
@@ -75,4 +82,22 @@ export async function replacementFailure(
     }
   }
   return null;
+}
+
+/** Why a replacement takes no tasks, or null if all do. Removing the old nodes would stop the group's services. */
+async function defectAmong(ws: Workspace, replacements: readonly ObservedMember[]): Promise<string | null> {
+  const drained = replacements.flatMap(({ name, node }) => {
+    const cause = node?.drained === true ? defectOf({ labels: node.labels, availability: 'drain' }) : null;
+    return cause === null ? [] : { name, cause };
+  });
+  if (drained.length === 0) return null;
+
+  const blocked = await retestOverlay(ws);
+  const left = drained.find(({ name, cause }) => cause !== 'overlay' || blocked.has(name));
+  if (left === undefined) return null;
+
+  // The reason of a pause is too short for the command that opens the ports.
+  const error = blocked.get(left.name);
+  if (error !== undefined) ws.tell('join_problem', failureText(error));
+  return `${left.name} stays drained, because ${DEFECT_TEXTS[left.cause]}`;
 }

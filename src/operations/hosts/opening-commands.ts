@@ -9,6 +9,8 @@ interface Opening {
   readonly ports: readonly string[];
   /** Also admit Docker's traffic from the mesh's interface. */
   readonly usesMesh?: boolean;
+  /** The network that may reach the ports. Default: any address. */
+  readonly source?: string | undefined;
   readonly login?: OwnLogin | undefined;
 }
 
@@ -24,8 +26,9 @@ export function commandOn({ name, sshUser }: Machine, commands: readonly string[
   return cmd`ssh -p ${port} ${user}@${host} ${script}`;
 }
 
-export function openingCommand(machine: Machine, { firewall, ports, usesMesh, login }: Opening): Command {
-  return commandOn(machine, openPortsCommand(firewall, ports, usesMesh ? 'belt0' : undefined).split(' && '), login);
+export function openingCommand(machine: Machine, { firewall, ports, usesMesh, source, login }: Opening): Command {
+  const script = openPortsCommand(firewall, ports, { trustedInterface: usesMesh ? 'belt0' : undefined, source });
+  return commandOn(machine, script.split(' && '), login);
 }
 
 /** Joins commands into one, for a hint. Empty if there are none. */

@@ -1,10 +1,14 @@
 /**
- * Makes machines nodes: bootstrap, the group's setup, the join, and then labels and availability.
+ * Makes machines nodes: bootstrap, the group's setup, the join, and then labels, availability and a test
+ * of the overlay traffic.
  *
  * Each worker advances by itself, and those that are ready at about the same time join together. Managers wait for each
  * other, because Raft takes them one at a time. Every part is safe to repeat.
  */
+import { memoize } from 'es-toolkit/function';
+
 import type { Outcome } from '../../errors.ts';
+import type { Command } from '../../hint.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { failed } from '../../machines/outcome.ts';
 import type { Report } from '../../machines/progress.ts';
@@ -30,6 +34,9 @@ import type { RecordClient } from '../../swarm/records/cluster-record.ts';
 import { journalDecision, journalOf, namesOfEntry } from '../../swarm/records/journal.ts';
 import { unfinishedIn } from '../../swarm/records/unfinished.ts';
 import { secureJoiners } from '../hosts/secure-hosts.ts';
+import { together } from '../../concurrency/together.ts';
+import { settleTestedNodes, stayingDrained, type TestedOverlay, testJoinedNodes } from '../network/confirm-overlay.ts';
+import { openSwarmPortsCommand } from '../hosts/open-firewalls.ts';
 
 /** What the cluster knows about the nodes that it expects. */
 export interface NodeIntent {
@@ -164,13 +171,18 @@ export class Admission implements AsyncDisposable {
     if (machines.length === 0) return report({ done: 0, failed: 0 });
 
     await this.#recordSetups(machines);
-    const outcomes = await joinMachines(this.#access, { ...this.#request, machines }, report);
+    const request = { ...this.#request, machines, commandsToOpen: this.#commandsToOpen() };
+    const outcomes = await joinMachines(this.#access, request, report);
     for (const outcome of outcomes) {
       this.#outcomes.set(outcome.name, outcome);
       if (outcome.ok) for (const warning of outcome.value.warnings) this.#ws.tell('join_problem', warning);
     }
     const joined = outcomes.flatMap(({ name, ok }) => (ok ? name : []));
-    const failures = await applyIntent(this.#access, joined, this.#request.intent);
+    const tested = this.#request.areMembers === true ? [] : outcomes;
+    const [failures, overlay] = await together(
+      applyIntent(this.#access, joined, this.#request.intent),
+      testJoinedNodes(this.#ws, this.#access, tested),
+    );
     for (const failure of failures) this.#outcomes.set(failure.name, failure);
     await endPending(
       this.#ws,
@@ -178,6 +190,32 @@ export class Admission implements AsyncDisposable {
       joined.filter((name) => this.#outcomes.get(name)?.ok),
       this.#request.intent,
     );
+    await this.#settleOverlay(outcomes, overlay);
+  }
+
+  /** Many joiners fail at the same managers, whose firewalls are read once. */
+  #commandsToOpen(): JoinRequest['commandsToOpen'] {
+    const { swarm } = this.#access;
+    const read = (names: readonly string[]): Promise<Command[]> =>
+      openSwarmPortsCommand(
+        this.#ws,
+        names.flatMap((name) => swarm.machine(name) ?? []),
+      );
+    return memoize(read, { getCacheKey: (names) => names.join() });
+  }
+
+  /** A recovery continues without the nodes whose traffic is blocked. A former member keeps its tasks. */
+  async #settleOverlay(outcomes: readonly Outcome<Joined>[], { blocked, rows }: TestedOverlay): Promise<void> {
+    const { onDefect } = this.#access;
+    const mayDrain = (one: Outcome<Joined>): boolean => !one.ok || !one.value.already || onDefect !== undefined;
+    const passed = outcomes.flatMap(({ name, ok }) => (ok && !blocked.has(name) ? name : []));
+    const toDrain = outcomes.flatMap((one) => (blocked.has(one.name) && mayDrain(one) ? one.name : []));
+    await settleTestedNodes(this.#access, rows, { passed, toDrain });
+
+    for (const [name, error] of blocked) {
+      if (onDefect !== undefined) onDefect(name, error);
+      else this.#outcomes.set(name, failed(name, toDrain.includes(name) ? stayingDrained(error) : error));
+    }
   }
 
   /** Returns the machines that may join. An engine that is in the swarm already keeps its network and its firewall. */
@@ -198,7 +236,7 @@ export class Admission implements AsyncDisposable {
 
 /** Gives nodes their labels and availability, and returns the failures. */
 export async function applyIntent(
-  access: Pick<SwarmAccess, 'swarm' | 'signal'>,
+  access: Pick<SwarmAccess, 'swarm' | 'signal' | 'defects'>,
   names: readonly string[],
   { groups, pending }: NodeIntent,
 ): Promise<Outcome<never>[]> {

@@ -1,8 +1,10 @@
 /** Groups blocked network flows by their cause. Pure. */
-import { openPortsCommand } from '../../net/host-firewall.ts';
+import { type Command, formatCommand } from '../../hint.ts';
+import { portOf } from '../../planning/network/overlay-probes.ts';
 import type { Verdict } from '../../planning/network/probes.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { CheckReport, ProbeResult } from '../../swarm/network/network-check.ts';
-import { AGENT_PORT, MESH_PORT } from '../../net/ports.ts';
+import type { ClosedPorts } from '../hosts/open-firewalls.ts';
 
 /** How to unblock a flow, for each cause. */
 const UNBLOCK_ADVICE: Readonly<Record<NonNullable<Verdict['closedBy']>, string>> = {
@@ -15,19 +17,22 @@ const UNBLOCK_ADVICE: Readonly<Record<NonNullable<Verdict['closedBy']>, string>>
   'not known': 'the machine cannot count incoming packets; check the cloud rules and the host firewall',
 };
 
-/** One sentence of advice for each cause that blocks some of these flows. */
-export function blockedFlowAdvice(blocked: readonly ProbeResult[]): string[] {
-  return [...Map.groupBy(blocked, ({ verdict }) => verdict.closedBy)].flatMap(([closedBy, group]) => {
-    if (closedBy === null) return [];
-    if (closedBy !== 'host firewall') return [`${closedBy}: ${UNBLOCK_ADVICE[closedBy]}`];
-    const ports = [...new Set(group.map(({ probe }) => `${probe.port}/${probe.kind === 'udp' ? 'udp' : 'tcp'}`))];
-    const commands = ([null, 'ufw', 'firewalld'] as const).map((firewall) => openPortsCommand(firewall, ports));
-    const opening = `${UNBLOCK_ADVICE[closedBy]} with one of: ${commands.join('; or: ')}`;
-    // Docker's ports must not be open to every address.
-    const isDockers = group.some(({ probe }) => ![AGENT_PORT, MESH_PORT].includes(probe.port) && !probe.isInner);
-    const first =
-      'run belt network secure, which admits the current nodes and no other host. If the port stays closed, ';
-    return [`${closedBy}: ${isDockers ? first : ''}${opening}`];
+/** The ports that each machine's own firewall blocks. */
+export function closedPortsIn(swarm: Pick<Swarm, 'machine'>, blocked: readonly ProbeResult[]): ClosedPorts[] {
+  const probes = blocked.flatMap(({ probe, verdict }) => (verdict.closedBy === 'host firewall' ? probe : []));
+  return [...Map.groupBy(probes, ({ to }) => to)].flatMap(([name, own]) => {
+    const machine = swarm.machine(name);
+    const ports = [...new Set(own.filter(({ isInner }) => isInner !== true).map(portOf))];
+    return machine === undefined ? [] : { machine, ports, blocksMesh: own.some(({ isInner }) => isInner === true) };
+  });
+}
+
+/** One sentence of advice for each cause that blocks some of these flows. `opening` opens the machines' firewalls. */
+export function blockedFlowAdvice(blocked: readonly ProbeResult[], opening: readonly Command[]): string[] {
+  const causes = new Set(blocked.flatMap(({ verdict }) => verdict.closedBy ?? []));
+  return [...causes].map((closedBy) => {
+    const commands = closedBy === 'host firewall' ? opening.map(formatCommand) : [];
+    return `${closedBy}: ${[UNBLOCK_ADVICE[closedBy], ...commands].join(': ')}`;
   });
 }
 

@@ -8,9 +8,39 @@ import { planCluster } from '../../workspace/network/network-plan.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { together } from '../../concurrency/together.ts';
+import type { Command } from '../../hint.ts';
+import { readRemedies } from '../hosts/open-firewalls.ts';
+import { allOf } from '../hosts/opening-commands.ts';
+import { blockedFlows, closedPortsIn } from './blocked-flows.ts';
 
-/** `senders` is the number of machines that have a flow to probe. */
-export async function checkFlows(ws: WorkspaceView): Promise<CheckReport & { readonly senders: number }> {
+export interface FlowReport extends CheckReport {
+  /** The number of machines that have probed a flow. */
+  readonly senders: number;
+  /** The number of agents that this computer has reached. */
+  readonly reached: number;
+  /** The command that opens the blocked ports in the machines' own firewalls, if there are any. */
+  readonly opening: readonly Command[];
+}
+
+/** Whether something was tested, and everything has passed. */
+export const hasPassed = (report: FlowReport): boolean =>
+  report.reached > 0 &&
+  report.silent.length + blockedFlows(report).length === 0 &&
+  report.results.every(({ isVerified }) => isVerified);
+
+/** Connects to the agents that have no flow to probe, such as that of a single node. */
+async function reachOthers(swarm: Swarm, senders: ReadonlySet<string>) {
+  const others = swarm.cache.bootstrapped.filter(
+    (name) => !senders.has(name) && swarm.machine(name)?.status === 'active',
+  );
+  const silent = (await swarm.healths(others)).flatMap(({ machine, health, failure, wrong }) =>
+    health === null ? { name: machine, why: (failure ?? wrong)?.message ?? 'no answer' } : [],
+  );
+  return { reached: others.length - silent.length, silent };
+}
+
+export async function checkFlows(ws: WorkspaceView): Promise<FlowReport> {
   const cluster = ws.cluster();
   const { places, plan } = await planCluster(ws, cluster.state);
   const { rules, peerings } = networkSettings(await ws.settings());
@@ -23,17 +53,29 @@ export async function checkFlows(ws: WorkspaceView): Promise<CheckReport & { rea
       ...planProbes(places, peerings, rules.dataPathPort, mtu.path, plan.kind, nodeAddresses),
       ...leaving,
     ];
-    const senders = new Set(probes.map(({ from }) => from)).size;
-    const report = await ws.during('check', 'checking connectivity', senders, (onProgress) =>
-      checkNetwork(swarm, probes, ws.signal, (done, failed) => onProgress({ done, failed })),
+    const names = new Set(probes.map(({ from }) => from));
+    const [report, others] = await ws.during('check', 'checking connectivity', names.size, (onProgress) =>
+      together(
+        checkNetwork(swarm, probes, ws.signal, (done, failed) => onProgress({ done, failed })),
+        reachOthers(swarm, names),
+      ),
     );
     ws.signal.throwIfAborted();
 
     // An engine that has not moved yet may listen only on its mesh address.
-    const results = report.results.filter(
-      ({ probe, verdict }) => !leaving.has(probe) || verdict.closedBy !== 'no listener',
+    const results = withoutSecondaryFailures(
+      report.results.filter(({ probe, verdict }) => !leaving.has(probe) || verdict.closedBy !== 'no listener'),
     );
-    return { ...report, results: withoutSecondaryFailures(results), senders };
+    const closed = closedPortsIn(swarm, results);
+    const senders = names.size - report.silent.length;
+    return {
+      results,
+      silent: [...report.silent, ...others.silent],
+      uncounted: report.uncounted,
+      senders,
+      reached: senders + others.reached,
+      opening: allOf((await readRemedies(ws, closed))(closed)),
+    };
   });
 }
 

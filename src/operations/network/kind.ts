@@ -15,8 +15,11 @@ import type { UnreadFirewall } from '../../workspace/sync-firewalls.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { ApplyInput, KindInput, KindPlan, ResourceChange, ResourceKind } from '../declaration/resource-kind.ts';
 import { hasServers, NETWORK_CHECKS } from './problems.ts';
+import { failureIn } from '../../errors.ts';
+import { failureText } from '../../machines/outcome-error.ts';
 
 const sync = () => import('../../workspace/sync-firewalls.ts');
+const overlay = () => import('./confirm-overlay.ts');
 const servers = () => import('./server-rules.ts');
 
 const change = (name: string, what: string): ResourceChange => ({
@@ -92,6 +95,30 @@ async function afterGroups({ ws, changes }: ApplyInput, swarm: Swarm): Promise<v
 async function finish({ ws, changes }: ApplyInput): Promise<void> {
   const { hasFirewalls, syncFirewalls } = await sync();
   if (changes.own && hasFirewalls(ws)) await syncFirewalls(ws, { toleratesOutages: true });
+  await requireOverlay(ws);
+}
+
+/** Throws `partly` while the overlay traffic of a new node does not get through. */
+async function requireOverlay(ws: Workspace): Promise<void> {
+  if (!clusterExists(ws.home, ws.clusterName) || !(await hasEngineSwarm(ws))) return;
+
+  const { overlayError, retestOverlay } = await overlay();
+  const error = overlayError(await retestOverlay(ws));
+  if (error !== null) throw error;
+}
+
+async function hasEngineSwarm(ws: Workspace): Promise<boolean> {
+  const { engineOf, engineSpec } = await import('../../workspace/swarm-session.ts');
+  const { files, state } = ws.cluster();
+  const engine = await engineSpec(ws);
+  const withEngines = Object.values(state.machines).filter((machine) => engineOf(machine, engine).kind === 'docker');
+  return withEngines.length > 1 && agentCacheIn(files.folder).managers.length > 0;
+}
+
+/** A command that has the lease tests the nodes itself. */
+async function releaseFixedNodes(ws: Workspace): Promise<string | null> {
+  const failure = await requireOverlay(ws).catch(failureIn);
+  return failure === undefined || failure.code === 'locked' ? null : failureText(failure);
 }
 
 /** Compares again only if a firewall was changed or could not be read. */
@@ -124,6 +151,7 @@ export const firewallRules: ResourceKind = {
       name: "the servers' firewall rules",
       run: async (ws) => (hasSwarmOnServers(ws) ? (await servers()).catchUpServerRules(ws) : null),
     },
+    { name: 'the overlay test of new nodes', run: releaseFixedNodes },
   ],
   problems: NETWORK_CHECKS,
 };

@@ -6,6 +6,7 @@ import { compressNames } from '../../range/compress.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import { describeUnencrypted } from '../../planning/network/kind.ts';
+import { acceptCommand, DEFECT_TEXTS, defectOf } from '../../planning/recovery/defects.ts';
 
 export const hasServers = (swarm: Swarm): boolean =>
   swarm.cache.bootstrapped.some((name) => usesOwnServers(swarm.machine(name)?.driver));
@@ -68,4 +69,27 @@ const hostRulesCheck: ProblemCheck = {
   },
 };
 
-export const NETWORK_CHECKS: readonly ProblemCheck[] = [unencryptedCheck, exposedPortsCheck, hostRulesCheck];
+/** The controller reports blocked overlay traffic through its duty, without another list of all nodes for each status. */
+const defectCheck: ProblemCheck = {
+  scopes: ['drained'],
+  isThorough: true,
+  async run({ swarm }) {
+    const { nodes } = await swarm.cluster('cluster.nodes', {});
+    const problems = nodes.flatMap((row) => {
+      const { name } = row;
+      const cause = defectOf(row);
+      if (cause === null) return [];
+
+      const command = cause === 'overlay' ? cmd`belt network --check` : acceptCommand([{ name, cause }]);
+      return warning(`drained/${name}`, `${name} stays drained, because ${DEFECT_TEXTS[cause]}`, command);
+    });
+    return { problems };
+  },
+};
+
+export const NETWORK_CHECKS: readonly ProblemCheck[] = [
+  unencryptedCheck,
+  exposedPortsCheck,
+  hostRulesCheck,
+  defectCheck,
+];

@@ -64,6 +64,7 @@ import { retireMachines } from '../lifecycle/retire.ts';
 import { EVICTED_LABEL } from '../../planning/nodes/spot.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { IrreversibleAct } from '../../planning/steps/grants.ts';
+import { withoutDefect } from '../../planning/recovery/defects.ts';
 
 /** A planned change that has not started. */
 export interface PreparedChange extends JournaledOperation {
@@ -326,7 +327,7 @@ export function settingsOf(
     nodes.map(({ name, labels, availability }) => [
       name,
       // An eviction notice has drained only that machine.
-      { labels, availability: EVICTED_LABEL in labels ? 'active' : (own.get(name) ?? availability) },
+      withoutDefect({ labels, availability: EVICTED_LABEL in labels ? 'active' : (own.get(name) ?? availability) }),
     ]),
   );
 }
@@ -404,7 +405,8 @@ function nodeActions(
           await applySettings(access, [[node, { labels: await withOwnPins(access, node, labels), availability }]]),
         );
         // The successor may be a worker that was drained.
-        if (availability === 'active') await swarm.cluster('nodes.availability', { node, availability });
+        if (availability === 'active' && !access.defects?.causeOf(node))
+          await swarm.cluster('nodes.availability', { node, availability });
       }
       await syncServicePorts(ws, store);
     },

@@ -22,6 +22,7 @@ import { confirmManagers } from '../../swarm/nodes/docker-managers.ts';
 import { endWithPreview } from '../preview.ts';
 import { keepImages } from '../images/keep-images.ts';
 import { prepareForManagers } from '../../swarm/network/compact-log.ts';
+import { acceptDefects } from '../../swarm/nodes/defects.ts';
 
 const NODE_CONCURRENCY = 20;
 
@@ -144,6 +145,7 @@ export function changeAvailability(
     const outcomes = await withJournalEntry(swarm, { action, subject: names, keeps: {} }, () =>
       runAll(names, set, runOptions),
     );
+    await acceptDefects({ swarm, signal: leased.signal }, names);
     if (availability === 'active') await releaseHoldsOn(leased, names);
     await balancers.release(names);
     return outcomes;

@@ -1,7 +1,7 @@
 /** The wrapper around every operation that the CLI or the library starts. It loads only the modules that one requires. */
 import { existsSync } from 'node:fs';
 
-import { BeltError, failureIn, isBeltError, NO_SWARM } from '../../errors.ts';
+import { BeltError, type ErrorCode, failureIn, isBeltError, NO_SWARM } from '../../errors.ts';
 import { hasPendingWork } from '../../planning/machines/deferred.ts';
 import { holdLogins } from '../../ssh/logins.ts';
 import { readDeferredFile } from '../../state/deferred-file.ts';
@@ -34,9 +34,44 @@ export async function runOperation<T>(ws: Workspace, act: (ws: Workspace) => Pro
   using link = await linkFor(ws);
   const linked = link === undefined ? ws : ws.with({ link });
 
-  if (!usesToken(ws)) return await withStores(linked, () => runOnCluster(linked, act));
+  if (!usesToken(ws))
+    return await withStores(linked, () => explainingFirewalls(linked, (own) => runOnCluster(own, act)));
   const { withToken } = await import('../tokens/use-token.ts');
   return await withToken(linked, ({ env }, choice) => runOnCluster(linked.with(choice, { env }), act));
+}
+
+/** The errors that an agent behind a firewall can cause. */
+const CONNECTION_ERRORS: readonly ErrorCode[] = ['unreachable', 'no_quorum', 'timeout', 'failed', 'partly'];
+
+async function findClosedAgents(ws: Workspace, unreached: ReadonlySet<string>): Promise<BeltError | null> {
+  if (unreached.size === 0 || ws.signal.aborted || !clusterExists(ws.home, ws.clusterName)) return null;
+
+  const hosts = await import('../hosts/closed-agents.ts');
+  return hosts.findClosedAgents(ws, [...unreached]).catch((error: unknown) => {
+    failureIn(error);
+    return null;
+  });
+}
+
+/** Adds the remedy if `act` fails, or returns a command's exit code for a failure, and a machine's firewall blocks its agent. */
+async function explainingFirewalls<T>(origin: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
+  const unreachedAgents = new Set<string>();
+  const result = await act(origin.with({ unreachedAgents })).catch(async (error: unknown) => {
+    if (!isBeltError(error) || !CONNECTION_ERRORS.includes(error.code)) throw error;
+
+    const closed = await findClosedAgents(origin, unreachedAgents);
+    if (closed === null) throw error;
+    const { code, message, machine, reason } = error;
+    throw new BeltError(code, `${message}\n${closed.message}`, { machine, reason, cause: error, hint: closed.hint });
+  });
+
+  const closed = typeof result === 'number' && result !== 0 ? await findClosedAgents(origin, unreachedAgents) : null;
+  if (closed !== null)
+    origin.tell(
+      'network_refusal',
+      `${closed.message}. To open it, run: ${closed.hint?.commands?.map(formatCommand).join()}`,
+    );
+  return result;
 }
 
 async function linkFor({ command }: Workspace): Promise<CommandLink | undefined> {

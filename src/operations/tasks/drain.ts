@@ -26,6 +26,8 @@ import { type Inspection, inspectMachines } from '../volumes/inspect.ts';
 import { holdServices, releaseHoldsOn } from '../volumes/restart-holds.ts';
 import { BalancerMaintenance } from '../load-balancers/maintenance.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
+import { acceptDefects } from '../../swarm/nodes/defects.ts';
+import { together } from '../../concurrency/together.ts';
 
 /** How long `activate` waits for a load balancer's health check before it warns, ms. EC2 starts checking after 3 min. */
 const HEALTHY_MS = 330_000;
@@ -130,7 +132,7 @@ export function activate(ws: Workspace, names: readonly string[]): Promise<Avail
     await revertAbandonedSurges(swarm, names, leased.ports.now());
     const setActive = () => setAvailability(swarm, names, 'active', leased.signal);
     const changed = await withJournalEntry(swarm, { action: 'activate', subject: names, keeps: {} }, setActive);
-    await releaseHoldsOn(leased, names);
+    await together(acceptDefects({ swarm, signal: leased.signal }, names), releaseHoldsOn(leased, names));
     const waits = { timeoutMs: HEALTHY_MS, force: true, progress: () => undefined };
     await (await BalancerMaintenance.open({ ws: leased, swarm }, waits)).restore(names);
     return names.map((name) => ({ name, changed: changed.includes(name) }));

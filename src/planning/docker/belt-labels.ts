@@ -166,6 +166,7 @@ export const BELT_LABELS: readonly BeltLabel[] = [
     'belt.proxy': 'The node runs the proxy, or is new and awaits its routes',
     'belt.spot': 'Marks a spot machine',
     'belt.evicted': 'The time of the eviction notice',
+    'belt.defect': 'Why belt keeps the node drained',
     'belt.refresh': "Makes the engine apply the node's configuration again",
   }),
 ];

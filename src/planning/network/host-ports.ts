@@ -29,7 +29,8 @@ const PRIVATE_RANGES = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16'];
 const NETWORK_PREFIX = 16;
 
 /** The machine's private network, which is the narrowest route that contains its address and others. */
-function privateNetwork({ machine: { driver, privateIpv4 }, routes }: HostPorts): string[] {
+export function privateNetwork({ machine, routes }: Pick<HostPorts, 'machine' | 'routes'>): string[] {
+  const { driver, privateIpv4 } = machine;
   const address = parseCidr(privateIpv4 ?? '');
   if (address === null) return [];
 

@@ -17,6 +17,8 @@ export interface Probe {
   readonly sizes: readonly number[];
   /** The sender's address as the receiver sees it. Null if unknown. */
   readonly source: string | null;
+  /** Further addresses from which the sender's packets may come. */
+  readonly otherSources?: readonly string[];
   /** Whether the probe goes through the mesh, between node addresses. */
   readonly isInner?: boolean;
 }
@@ -51,18 +53,26 @@ function probeOf(from: Place, to: Place, kind: Probe['kind'], port: number, { pe
   return [{ from: from.name, to: to.name, kind, port, address: joinHostPort(found.address, port), sizes, source }];
 }
 
-/** Plans a probe between two mesh addresses. */
-function meshProbe(from: Place, to: Place, port: number, nodeAddresses: ReadonlyMap<string, string>): Probe[] {
+/** Plans the probes of gossip and overlay traffic between two mesh addresses. */
+function meshProbes(from: Place, to: Place, dataPathPort: number, nodeAddresses: ReadonlyMap<string, string>): Probe[] {
   const [source, host] = [nodeAddresses.get(from.name), nodeAddresses.get(to.name)];
   if (source === undefined || host === undefined) return [];
-  const fields = {
-    kind: 'udp',
+
+  const probe = (kind: Probe['kind'], port: number, sizes: readonly number[]): Probe => ({
+    from: from.name,
+    to: to.name,
+    kind,
     port,
     address: joinHostPort(host, port),
-    sizes: payloads(MESH_MTU),
+    sizes,
+    source,
     isInner: true,
-  } as const;
-  return [{ from: from.name, to: to.name, source, ...fields }];
+  });
+  return [
+    probe('tcp', GOSSIP_PORT, []),
+    probe('udp', GOSSIP_PORT, payloads(64)),
+    probe('udp', dataPathPort, payloads(MESH_MTU)),
+  ];
 }
 
 /**
@@ -90,7 +100,7 @@ export function planProbes(
         .slice(0, PEERS_MAX)
         .flatMap((to) => [
           ...probeOf(from, to, 'udp', MESH_PORT, plan),
-          ...meshProbe(from, to, dataPathPort, nodeAddresses),
+          ...meshProbes(from, to, dataPathPort, nodeAddresses),
         ]),
     ];
   });
@@ -162,9 +172,12 @@ export function diagnoseProbe(
 ): Verdict {
   const closed = (closedBy: ClosedBy): Verdict => ({ open: false, closedBy, largest: null });
   if (outcome === 'no_route') return closed('no route');
+  // A firewall that rejects a packet answers as a closed port does.
+  if (outcome === 'refused' && counted !== null && counted.arrived > 0 && counted.admitted === 0)
+    return closed('host firewall');
   // Gossip always has a listener. The overlay port has one only after an overlay network is created.
   if (kind === 'udp' && outcome === 'refused' && port === GOSSIP_PORT) return closed('no listener');
-  if (isInner === true && counted?.arrived === 0) return closed('mesh');
+  if (isInner === true && outcome !== 'open' && counted?.arrived === 0) return closed('mesh');
   if (kind === 'udp') return diagnoseDatagrams(sizes, outcome, counted);
   if (outcome === 'open') return OPEN;
   if (outcome === 'stuck') return closed('packet size');

@@ -82,6 +82,12 @@ export interface InspectedHost {
   /** The requested probes that got no answer. */
   readonly closed: readonly Probe[];
   readonly firewall: HostFirewall;
+  /** Whether a firewall denies traffic by default, and lacks the rules that a bootstrap gives a created machine. */
+  readonly lacksOpenedPorts: boolean;
+  /** Whether a rule may admit the agent's port by its number. False unless the rules were requested. */
+  readonly namesAgentPort: boolean;
+  /** The networks in its IPv4 routing table. */
+  readonly routes: readonly string[];
   /** Whether belt's own rules, or those of the mesh, close Docker's ports to strangers. */
   readonly isRestricted: boolean;
   /** Empty unless they were requested. */
@@ -143,6 +149,9 @@ export async function inspectHost(
     addresses: (facts.get('addresses') ?? '').split(' ').filter((one) => parseAddress(one) !== null),
     closed: probes.filter(isClosed),
     firewall: parseFirewall(linesOf('firewall')),
+    lacksOpenedPorts: facts.has('unopened'),
+    namesAgentPort: facts.has('agent-port'),
+    routes: (facts.get('routes') ?? '').split(' ').filter(Boolean),
     isRestricted: facts.has('restricted'),
     rules: { iptables: linesOf('iptables'), ip6tables: linesOf('ip6tables'), zone: linesOf('zone') },
     lists: nodes && services && { nodes, services },

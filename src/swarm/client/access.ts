@@ -8,6 +8,7 @@ import type { MachineConnections } from './machine-connections.ts';
 import type { Swarm } from './swarm.ts';
 import type { AgentPort } from './ports.ts';
 import type { Grants } from '../../planning/steps/grants.ts';
+import type { Defects } from '../../planning/recovery/defects.ts';
 
 /** Access to the agents over TLS, to the machines over SSH, and to the CA. */
 export interface SwarmAccess {
@@ -38,6 +39,8 @@ export interface SwarmAccess {
    * a machine is reported here, and joins drained. Without this function, the defect fails the machine.
    */
   readonly onDefect?: ((machine: string, defect: BeltError) => void) | undefined;
+  /** What `onDefect` has received. */
+  readonly defects?: Pick<Defects, 'causeOf'> | undefined;
   /** Runs after machines are bootstrapped, and before they join. */
   readonly beforeJoin?: (() => Promise<void>) | undefined;
 }

@@ -44,6 +44,8 @@ export interface AgentClientOptions extends AgentChecks {
   readonly route?: ((agent: AgentEndpoint) => Promise<string>) | undefined;
   /** Called before the first call on a connection to a machine that is no node yet; what it asks is awaited. */
   readonly onBareMachine?: ((connection: CallClient) => Promise<unknown>) | undefined;
+  /** Gets the machines whose agents do not accept a connection, and loses those that do. */
+  readonly unreached?: Set<string> | undefined;
   /** Shares connections and reads with the other clients of the command. */
   readonly link?: CommandLink | undefined;
   /** This client only sends reads whose answers the others will use. */
@@ -282,7 +284,7 @@ class Connections {
   }
 
   async #obtain(agent: AgentEndpoint, timeouts: DialTimeouts, shared: SharedConnections | undefined): Promise<Peer> {
-    const dial = (signal: AbortSignal): Promise<Peer> => this.#dial(agent, timeouts, signal);
+    const dial = (signal: AbortSignal): Promise<Peer> => this.#noting(agent, this.#dial(agent, timeouts, signal));
     const use = shared?.use(this.#sharedKey(agent), dial, timeouts) ?? ownConnection(dial, this.#options.signal);
     const released = new AbortController();
     const release = (): void => {
@@ -313,6 +315,18 @@ class Connections {
     // The other step may have had a shorter timeout, or expected another identity.
     release();
     return this.#obtain(agent, timeouts, undefined);
+  }
+
+  async #noting({ machine }: AgentEndpoint, dialing: Promise<Peer>): Promise<Peer> {
+    const { unreached } = this.#options;
+    try {
+      const peer = await dialing;
+      unreached?.delete(machine);
+      return peer;
+    } catch (error) {
+      if (isBeltError(error, 'unreachable') && error.reason !== CONNECT_FAILURE.slow) unreached?.add(machine);
+      throw error;
+    }
   }
 
   async #dial(agent: AgentEndpoint, timeouts: DialTimeouts, signal: AbortSignal): Promise<Peer> {

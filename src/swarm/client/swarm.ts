@@ -71,6 +71,7 @@ export interface SwarmOptions extends SurveyorOptions {
   /** Whether `machines` may lack a machine that exists, so that a missing record does not prove a removal. */
   readonly mayLackMachines?: boolean | undefined;
   readonly route?: AgentClientOptions['route'];
+  readonly unreached?: AgentClientOptions['unreached'];
   readonly agents?: AgentPort | undefined;
   readonly engines?: EnginePort | undefined;
   /** Without it, requests to Docker wait for no leader. */
@@ -110,6 +111,7 @@ export class Swarm {
       route: async (agent) => this.detours.addressTo(agent.machine) ?? options.route?.(agent) ?? agent.address,
       connectTimeoutMs: CONNECT_MS,
       link: options.link,
+      unreached: options.unreached,
       hasOwnRoute: (agent) => this.detours.addressTo(agent.machine) !== undefined,
       identify: (x509: X509Certificate) => ({ ...factsOf(x509), der: x509.raw }),
       isRevoked: (serial) => cache.isRevoked(serial),

@@ -8,6 +8,8 @@ import type { Swarm } from '../client/swarm.ts';
 export interface ProbeResult {
   readonly probe: Probe;
   readonly verdict: Verdict;
+  /** False for a datagram that nobody has answered or counted. */
+  readonly isVerified: boolean;
 }
 
 export interface CheckReport {
@@ -38,8 +40,8 @@ export async function checkNetwork(
     signal,
     () => undefined,
   );
-  const better = new Map(second.results.map((one) => [one.probe, one.verdict]));
-  const results = first.results.map(({ probe, verdict }) => ({ probe, verdict: best(verdict, better.get(probe)) }));
+  const better = new Map(second.results.filter((one) => one.isVerified).map((one) => [one.probe, one.verdict]));
+  const results = first.results.map((one) => ({ ...one, verdict: best(one.verdict, better.get(one.probe)) }));
   return { ...first, results };
 }
 
@@ -63,7 +65,7 @@ async function probeOnce(
   const watched = await runAll(
     byTarget,
     async ([name, group]) => {
-      const from = [...new Set(group.flatMap(({ source }) => source ?? []))].slice(0, WATCHED_MAX);
+      const from = [...new Set(group.flatMap(sourcesOf))].slice(0, WATCHED_MAX);
       const ports = new Map(
         group.map((one) => [`${one.kind} ${one.port}`, { protocol: protocolOf(one), port: one.port }]),
       );
@@ -86,7 +88,10 @@ async function probeOnce(
       const { outcomes: all, sends = [] } = sender.value;
       const outcome = all[index];
       if (outcome === undefined) return [];
-      return [{ probe, verdict: diagnoseProbe(asSent(probe, sends[index] ?? null), outcome, counts(probe)) }];
+
+      const counted = counts(probe);
+      const verdict = diagnoseProbe(asSent(probe, sends[index] ?? null), outcome, counted);
+      return [{ probe, verdict, isVerified: probe.kind !== 'udp' || outcome !== 'silent' || counted !== null }];
     });
   });
   const why = (one: Settled<unknown>): { name: string; why: string }[] =>
@@ -98,6 +103,9 @@ async function probeOnce(
   };
 }
 
+const sourcesOf = ({ source, otherSources = [] }: Probe): string[] =>
+  source === null ? [] : [source, ...otherSources];
+
 export const protocolOf = ({ kind }: Pick<Probe, 'kind'>): 'tcp' | 'udp' => (kind === 'udp' ? 'udp' : 'tcp');
 
 /** Collects the packet counts. The returned lookup gives null for a probe that was not counted. */
@@ -107,15 +115,24 @@ async function countsOf(
   signal: AbortSignal,
 ): Promise<(probe: Probe) => PacketCounts | null> {
   const counting = watched.filter((one) => one.ok && one.value === null).map(({ name }) => name);
-  const seen = await runAll(counting, async (name) => (await swarm.node(name, 'node.watched', {})).seen, {
-    limit: CONCURRENCY,
-    signal,
-    nameOf: (name) => name,
-  });
+  const seen = await runAll(
+    counting,
+    async (name) => (await swarm.node(name, 'node.watched', {}, { isLast: true })).seen,
+    {
+      limit: CONCURRENCY,
+      signal,
+      nameOf: (name) => name,
+    },
+  );
   const all = new Map<string, PacketCounts>();
   for (const one of seen)
     if (one.ok)
       for (const { from, protocol, port, ...counted } of one.value)
         all.set(`${one.name} ${from} ${protocol} ${port}`, counted);
-  return (probe) => all.get(`${probe.to} ${probe.source} ${protocolOf(probe)} ${probe.port}`) ?? null;
+
+  return (probe) => {
+    const keys = sourcesOf(probe).map((source) => `${probe.to} ${source} ${protocolOf(probe)} ${probe.port}`);
+    const [most] = keys.flatMap((key) => all.get(key) ?? []).sort((a, b) => b.arrived - a.arrived);
+    return most ?? null;
+  };
 }

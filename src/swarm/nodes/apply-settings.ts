@@ -5,6 +5,8 @@ import { AWAITS_ROUTES, PROXY_LABEL } from '../../planning/domains/proxy-nodes.t
 import type { NodeSettings } from '../../planning/lifecycle/node-spec.ts';
 import type { SwarmAccess } from '../client/access.ts';
 import type { Swarm } from '../client/swarm.ts';
+import { defectLabel, withoutDefect } from '../../planning/recovery/defects.ts';
+import { drainForDefect } from './defects.ts';
 
 const AT_ONCE = 50;
 
@@ -14,9 +16,15 @@ async function hasRoutes(swarm: Swarm, node: string): Promise<boolean> {
   return !isBeltError(status) && status.digest !== null;
 }
 
-async function applyTo(swarm: Swarm, node: string, { labels, availability }: NodeSettings): Promise<void> {
+type Applying = Pick<SwarmAccess, 'swarm' | 'signal' | 'defects'>;
+
+async function applyTo({ swarm, defects }: Applying, node: string, settings: NodeSettings): Promise<void> {
+  const { labels, availability } = withoutDefect(settings);
+  const cause = defects?.causeOf(node) ?? null;
+
   // First, so that the labels attract no task to a node that should have none.
-  if (availability !== 'active') await swarm.cluster('nodes.availability', { node, availability });
+  if (cause !== null) await drainForDefect(swarm, node, defectLabel(cause, availability));
+  else if (availability !== 'active') await swarm.cluster('nodes.availability', { node, availability });
 
   const set = { ...labels };
   if (PROXY_LABEL in set && !(await hasRoutes(swarm, node))) set[PROXY_LABEL] = AWAITS_ROUTES;
@@ -24,13 +32,10 @@ async function applyTo(swarm: Swarm, node: string, { labels, availability }: Nod
 }
 
 /** The proxy's label stays pending until the node has its routes. A drained node is never activated. */
-export function applySettings(
-  { swarm, signal }: Pick<SwarmAccess, 'swarm' | 'signal'>,
-  nodes: Iterable<readonly [string, NodeSettings]>,
-): Promise<Outcome[]> {
-  return runAll([...nodes], ([node, settings]) => applyTo(swarm, node, settings), {
+export function applySettings(access: Applying, nodes: Iterable<readonly [string, NodeSettings]>): Promise<Outcome[]> {
+  return runAll([...nodes], ([node, settings]) => applyTo(access, node, settings), {
     limit: AT_ONCE,
-    signal,
+    signal: access.signal,
     nameOf: ([node]) => node,
   });
 }

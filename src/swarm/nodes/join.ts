@@ -19,9 +19,10 @@ import { together } from '../../concurrency/together.ts';
 import type { Report } from '../../machines/progress.ts';
 import { bootstrapAll, unbootstrapped, unprepared } from '../client/operations.ts';
 import type { SwarmAccess } from '../client/access.ts';
-import { type JoinPlace, trialOf, tryFromJoiner, tryFromManagers } from './preflight.ts';
+import { type JoinPlace, tryFromJoiner, tryFromManagers } from './preflight.ts';
 import { checkRoutes, readSwarmBlocks } from '../network/subnets.ts';
 import { prepareForManagers } from '../network/compact-log.ts';
+import type { Command } from '../../hint.ts';
 
 export interface Joined {
   readonly role: NodeRole;
@@ -29,7 +30,7 @@ export interface Joined {
   readonly already: boolean;
   /** Docker's own words for it. */
   readonly says: string;
-  /** Members that it cannot reach and addresses that it may miss, later. */
+  /** The addresses that it may fail to reach later. */
   readonly warnings: readonly string[];
 }
 
@@ -40,6 +41,8 @@ export interface JoinRequest {
   readonly managers: readonly string[];
   /** Managers that may still be joining, whose ports are checked like those of the others. */
   readonly joiningManagers?: readonly string[] | undefined;
+  /** Returns the commands that open Docker's ports in the firewalls of these machines. */
+  readonly commandsToOpen?: ((names: readonly string[]) => Promise<readonly Command[]>) | undefined;
   /** The engines are in the swarm already, so their routes and ports are not checked. */
   readonly areMembers?: boolean;
   /** This command has started Docker's swarm, so its Raft log has no former address. */
@@ -200,11 +203,8 @@ async function repairAgents(
 type Check = (machine: Machine, managers: readonly string[]) => Promise<string[]>;
 
 /** Only machines with engines need it: agents have their own port, and dial one way. */
-async function preflight(
-  access: SwarmAccess,
-  { machines, joiningManagers = [] }: JoinRequest,
-  report: Report,
-): Promise<Check> {
+async function preflight(access: SwarmAccess, request: JoinRequest, report: Report): Promise<Check> {
+  const { machines } = request;
   const { swarm, engineOf, cluster } = access;
   const joiners = new Set(machines.filter((machine) => engineOf(machine).kind === 'docker'));
   if (joiners.size === 0) return () => Promise.resolve([]);
@@ -213,7 +213,7 @@ async function preflight(
   const [manager] = (await swarm.survey()).reachable;
   const [blocks, tryPorts] = await Promise.all([
     readSwarmBlocks(swarm, manager, subnet),
-    portCheck(access, [...joiners], joiningManagers),
+    portCheck(access, [...joiners], request),
   ]);
   return async (machine, managers) => {
     if (!joiners.has(machine)) return [];
@@ -226,7 +226,7 @@ async function preflight(
 async function portCheck(
   { swarm, signal, limit, cluster }: SwarmAccess,
   machines: readonly Machine[],
-  joiningManagers: readonly string[],
+  { joiningManagers = [], commandsToOpen }: JoinRequest,
 ): Promise<Check> {
   // Over a mesh it is the leader that waits until a joiner is reached; an address that the user chose is known on the
   // machine alone: there the engines try it themselves.
@@ -246,20 +246,19 @@ async function portCheck(
 
   const found = await tryFromManagers(swarm, managers, joiners, limit, signal);
   const checked = new Set(joiners.map(({ name }) => name));
-  const members = [...managers, ...joiners];
   return async ({ name }) => {
     if (!checked.has(name)) return [];
-    const { blocking, warnings } = await tryFromJoiner(swarm, name, trialOf(name, managers, members, Math.random));
-    const all = [...blocking, ...(found.get(name) ?? [])];
-    if (all.length > 0)
-      throw new BeltError('failed', all.join('; '), {
-        machine: name,
-        hint: {
-          rerun: true,
-          text: 'Open 2377/tcp, 7946/tcp+udp and 4789/udp between the nodes, then rerun the command.',
-        },
-      });
-    return warnings;
+
+    const { closed, sentences } = await tryFromJoiner(swarm, name, managers);
+    const incoming = found.get(name) ?? [];
+    if (sentences.length + incoming.length === 0) return [];
+
+    const commands = await commandsToOpen?.(incoming.length > 0 ? [...closed, name] : closed);
+    const text = 'Open 2377/tcp, 7946/tcp+udp and 4789/udp between the nodes, then rerun the command.';
+    throw new BeltError('failed', [...sentences, ...incoming].join('; '), {
+      machine: name,
+      hint: commands?.length ? { commands, text, verbatim: true } : { rerun: true, text },
+    });
   };
 }
 

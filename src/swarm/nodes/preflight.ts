@@ -1,22 +1,15 @@
 /**
- * Whether Docker's ports are open between those who join and those they join, before they do: an engine behind a closed
- * port only says that a call took too long, minutes later. Agents try by TCP; UDP (7946, 4789) shows itself only to a
- * peer that answers it, so that is not tried.
+ * Checks Docker's management port between the managers and the machines that join. An engine behind a closed port only
+ * reports a timeout, minutes later. The ports of the overlay networks are tested after the join.
  */
 import { chunk } from 'es-toolkit/array';
 
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import { REACH_MAX } from '../../swarm-agent/protocol/network-calls.ts';
 import { joinHostPort } from '../../net/addresses.ts';
-import { GOSSIP_PORT, SWARM_PORT } from '../../net/ports.ts';
+import { SWARM_PORT } from '../../net/ports.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import type { Swarm } from '../client/swarm.ts';
-
-/**
- * Other members that each joiner tries by gossip's port: a rule that is missing shows on some machine, without each
- * trying all.
- */
-const PEERS = 3;
 
 /** A machine and the host under which members reach it. */
 export interface JoinPlace {
@@ -28,34 +21,6 @@ export interface Target {
   readonly name: string;
   /** `host:port`. */
   readonly address: string;
-}
-
-/** What one joiner tries. */
-export interface JoinTrial {
-  /** Without these it cannot join. */
-  readonly managers: readonly Target[];
-  /** Without these it joins, and its overlay networks suffer. */
-  readonly peers: readonly Target[];
-}
-
-/** What a joiner tries: every manager, and a few of `members` drawn by `random`, uniform in [0, 1). */
-export function trialOf(
-  joiner: string,
-  managers: readonly JoinPlace[],
-  members: readonly JoinPlace[],
-  random: () => number,
-): JoinTrial {
-  const drawn = new Set<JoinPlace>();
-  // A few draws more than peers, since one may hit the joiner itself or a member twice; in a cluster of two no other
-  // is there to be hit.
-  for (let draw = 0; draw < PEERS * 4 && drawn.size < PEERS; draw += 1) {
-    const place = members[Math.floor(random() * members.length)];
-    if (place !== undefined && place.name !== joiner) drawn.add(place);
-  }
-  return {
-    managers: managers.filter(({ name }) => name !== joiner).map((place) => target(place, SWARM_PORT)),
-    peers: [...drawn].map((place) => target(place, GOSSIP_PORT)),
-  };
 }
 
 /** What a manager tries, in parts that one call takes. */
@@ -110,23 +75,18 @@ export async function tryFromManagers(
   return found;
 }
 
-/** Lets a joiner try what it needs. `blocking`: without it the join would fail. */
+/** Lets a joiner try the managers. Returns those that it does not reach, and a sentence for each. */
 export async function tryFromJoiner(
   swarm: Swarm,
   joiner: string,
-  { managers, peers }: JoinTrial,
-): Promise<{ blocking: string[]; warnings: string[] }> {
+  managers: readonly JoinPlace[],
+): Promise<{ readonly closed: string[]; readonly sentences: string[] }> {
   // More managers than one call takes are none that Docker could work with.
-  const targets = [...managers, ...peers].slice(0, REACH_MAX);
-  if (targets.length === 0) return { blocking: [], warnings: [] };
-  const said = await swarm.node(
-    joiner,
-    'node.reach',
-    { addresses: [...new Set(targets.map(({ address }) => address))] },
-    { timeoutMs: 20_000 },
-  );
-  const needed = new Set(managers.map(({ address }) => address));
-  const part = (blocking: boolean): string[] =>
-    findings(joiner, targets, { unreached: said.unreached.filter(({ address }) => needed.has(address) === blocking) });
-  return { blocking: part(true), warnings: part(false) };
+  const [targets] = slicesOf(managers.filter(({ name }) => name !== joiner));
+  if (targets === undefined) return { closed: [], sentences: [] };
+
+  const addresses = [...new Set(targets.map(({ address }) => address))];
+  const answer = await swarm.node(joiner, 'node.reach', { addresses }, { timeoutMs: 20_000 });
+  const closed = targets.filter(({ address }) => answer.unreached.some((one) => one.address === address));
+  return { closed: closed.map(({ name }) => name), sentences: findings(joiner, targets, answer) };
 }

@@ -11,6 +11,7 @@ import { startFailure } from '../tasks/start-failures.ts';
 import type { NodeRow } from '../client/nodes.ts';
 import { endHoldEntry, withoutHold } from './holds.ts';
 import type { VolumeCopy } from '../../planning/volumes/restore.ts';
+import { defectOf, isUnschedulable } from '../../planning/recovery/defects.ts';
 
 type Cluster = Pick<Swarm, 'cluster' | 'engine'>;
 
@@ -160,19 +161,27 @@ export async function awaitPins(
   });
 }
 
+interface StartOptions extends WaitOptions {
+  readonly report: (note: string) => void;
+  /** A recovery does not wait for a service that cannot be scheduled while a node is drained for a defect. */
+  readonly isRecovery?: boolean;
+}
+
 /** Waits until replicated `services` run all their tasks. Rejects with `timeout`. */
-export async function awaitStarted(
-  swarm: Cluster,
-  services: readonly Service[],
-  options: WaitOptions & { readonly report: (note: string) => void },
-): Promise<void> {
+export async function awaitStarted(swarm: Cluster, services: readonly Service[], options: StartOptions): Promise<void> {
+  let excused = new Set<string>();
   let late = new BeltError('timeout', 'Timed out waiting for Docker');
   let first: Workload | undefined;
   const check = (workload: Workload): string | null => {
     first ??= workload;
     const tasks = activeTasks(workload.tasks);
+    if (options.isRecovery && workload.nodes.some((node) => defectOf(node) !== null))
+      excused = new Set(
+        [...tasks].flatMap(([id, own]) => (own.some(({ reason }) => isUnschedulable(reason)) ? id : [])),
+      );
     const waiting = workload.services.find(
       ({ id, replicas }) =>
+        !excused.has(id) &&
         services.some((service) => service.id === id) &&
         (tasks.get(id) ?? []).filter(({ state }) => state === 'running').length < replicas,
     );
@@ -187,5 +196,6 @@ export async function awaitStarted(
   await awaitWorkload(swarm, options, check, { report: options.report, timeoutError: () => late });
   // One more update stops `docker service rollback` from restoring the stopped service. It must not come earlier,
   // because Swarm's scheduler forgets a pending task once its service has a newer version.
-  for (const { id, mode } of services) if (mode === 'replicated') await updateService(swarm, id, (spec) => spec);
+  for (const { id, mode } of services)
+    if (mode === 'replicated' && !excused.has(id)) await updateService(swarm, id, (spec) => spec);
 }

@@ -103,7 +103,12 @@ export const STORY_EVENTS = {
     for (const name of Object.keys(world.belt.notes).filter(isHistory)) delete world.belt.notes[name];
     Object.assign(world.belt.notes, Object.fromEntries(world.state.knownHistory));
   },
-  'write-file': (_, { file }) => writeFile(`${ROOT}/${file}`, 'text'),
+  'write-file': (_, { file, text = 'text' }) => writeFile(`${ROOT}/${file}`, text),
+  'expect-drained': ({ world, ledger }, { names }) => {
+    const drained = world.docker.nodes.filter(({ Spec }) => Spec.Availability === 'drain');
+    const found = drained.map(({ Description }) => Description.Hostname).sort();
+    if (found.join(' ') !== names) ledger.fail('exit', `Expected the drained nodes '${names}', but found '${found}'`);
+  },
   'delete-files': (_, { matching }) => {
     for (const file of filesLike(matching)) files.delete(file);
   },

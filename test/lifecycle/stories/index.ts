@@ -25,6 +25,7 @@ import { CONSENT_STORIES, MANAGER_CONSENT_STORIES } from './consent.ts';
 import { PROTECTION_STORIES } from './protection.ts';
 import { JOURNAL_STORIES } from './journal.ts';
 import { STORE_STORIES } from './store.ts';
+import { DEFECT_STORIES, REGIONAL_DEFECT_STORIES } from './defects.ts';
 
 const FOLDER = path.join(import.meta.dirname, 'transcripts');
 
@@ -38,11 +39,11 @@ export const stories = () =>
     ...historiesOf({ ...VOLUME_STORIES, ...BACKUP_STORIES, ...RESTORE_STORIES, ...DISK_STORIES, ...MORE_DISK_STORIES }),
     ...historiesOf(STORE_STORIES),
     ...historiesOf({ ...TAKEOVER_STORIES, ...RELEASE_STORIES, ...SWITCH_STORIES, ...UPDATE_STORIES }),
-    ...historiesOf({ ...DATABASE_STORIES, ...NODE_STORIES }),
+    ...historiesOf({ ...DATABASE_STORIES, ...NODE_STORIES, ...DEFECT_STORIES }),
     ...historiesOf({ ...CONSENT_STORIES, ...SINGLE_MANAGER_STORIES }),
     ...historiesOf({ ...REGION_STORIES, ...RECOVER_STORIES, ...PROTECTION_STORIES, ...SILENCE_STORIES }, THREE_REGIONS),
     ...historiesOf({ ...QUORUM_STORIES, ...MANAGER_CONSENT_STORIES, ...JOURNAL_STORIES }, { managers: 3 }),
-    ...historiesOf(FENCE_STORIES, THREE_REGIONS),
+    ...historiesOf({ ...FENCE_STORIES, ...REGIONAL_DEFECT_STORIES }, THREE_REGIONS),
     ...historiesOf(RUNBOOK_STORIES, RUNBOOK_CLUSTER),
     ...historiesOf({ ...SERVER_STORIES, ...SERVER_RECOVER_STORIES }, { driver: 'generic' }),
     ...drillStories(),

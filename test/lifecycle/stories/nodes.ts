@@ -3,11 +3,11 @@ import * as story from './steps.ts';
 
 const { ALWAYS, REPAIR, assume, breaks, declare, ok, powerOff, run, setUp, wait } = story;
 
-const BLOCKED = 'cannot reach \\w+ at [\\d.]+:7946';
+const BLOCKED = 'cannot reach mg0 on 7946/tcp';
 
 export const NODE_STORIES = {
   'every command prints the warnings of a join': [
-    assume({ blockedPort: 7946 }),
+    assume({ filtered: ['mg0'] }),
     declare({ workers: 4 }),
     ok('apply', `warning: node4 ${BLOCKED}`),
     { do: 'destroy', node: 'node2' },

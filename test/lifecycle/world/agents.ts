@@ -27,6 +27,7 @@ import { controllerActivity } from './controller.ts';
 import { conflictsOn } from './compose.ts';
 import { dockerApi } from './docker-api.ts';
 import { PROXY_HANDLERS } from './proxy.ts';
+import { PROBE_HANDLERS } from './probes.ts';
 
 const EXPIRES = '2031-01-01T00:00:00.000Z';
 const LOG = {
@@ -282,11 +283,12 @@ export const AGENT_CALLS = {
   'node.cluster-metrics': () => ({ text: '' }),
   'node.conflicts': (world, params, machine) =>
     conflictsOn(machine, async (path) => dockerApi(world, machine, { method: 'GET', path }), params),
-  'node.reach': ({ state, machines }, { addresses }) => ({
+  'node.reach': ({ machines }, { addresses }) => ({
     unreached: addresses
-      .filter((address) => address.endsWith(`:${state.blockedPort}`) || isAgentOff(machines, address))
+      .filter((address) => isAgentOff(machines, address))
       .map((address) => ({ address, why: 'timed out' })),
   }),
+  ...PROBE_HANDLERS,
   'node.renew': () => ({ changed: false }),
   'nodes.place': () => ({ changed: false }),
   'node.endpoints': () => ({ changed: false }),

@@ -106,18 +106,23 @@ test('probes the underlay and the mesh, and reports a closed underlay path once'
   const probes = planProbes(places, [], 4789, 1500, 'mesh', meshAddresses);
   expect(probes.map(({ address, sizes }) => [address, sizes.at(-1)])).toEqual([
     ['198.51.100.1:51820', 1472],
+    ['100.70.0.2:7946', undefined],
+    ['100.70.0.2:7946', 64],
     ['100.70.0.2:4789', 1392],
     ['198.51.100.0:51820', 1472],
+    ['100.70.0.1:7946', undefined],
+    ['100.70.0.1:7946', 64],
     ['100.70.0.1:4789', 1392],
   ]);
+  const outcomeOf = ({ kind }, isClosed) => (kind === 'tcp' && !isClosed ? 'open' : 'silent');
   const diagnose = (...closed: number[]): string[] =>
     withoutSecondaryFailures(
       probes.map((probe, at) => ({
         probe,
-        verdict: diagnoseProbe(probe, 'silent', closed.includes(at) ? NONE : FULL),
+        verdict: diagnoseProbe(probe, outcomeOf(probe, closed.includes(at)), closed.includes(at) ? NONE : FULL),
       })),
     ).flatMap(({ probe, verdict }) => (verdict.closedBy === null ? [] : [`${probe.port} ${verdict.closedBy}`]));
-  expect([diagnose(), diagnose(0, 1, 3), diagnose(1)]).toEqual([[], ['51820 cloud rule'], ['4789 mesh']]);
+  expect([diagnose(), diagnose(0, 1, 2, 3, 5, 7), diagnose(3)]).toEqual([[], ['51820 cloud rule'], ['4789 mesh']]);
 });
 
 test('omits closed mesh paths to and from a machine whose firewall drops the mesh port', () => {

@@ -26,6 +26,7 @@ import { lookFor } from '../../../concurrency/poll.ts';
 import { readVolumeView } from '../../../swarm/volumes/read-view.ts';
 import { notePlacement } from '../../../swarm/records/restores.ts';
 import { knownRestores } from '../../../workspace/unfinished-restore.ts';
+import { ignoringDefects } from '../../../planning/recovery/defects.ts';
 
 const STOP_MS = 120_000;
 
@@ -170,12 +171,14 @@ interface RestoredDisk {
   readonly backup: DataSource | null;
 }
 
-/** Docker shows a restored node as available a moment after belt has activated it. */
+/** Docker shows a restored node as available a moment after belt has activated it. One with a defect stays drained. */
 async function awaitNode(access: VolumeAccess, node: string): Promise<VolumeView> {
   const read = (): Promise<VolumeView> => readVolumeView(access, { scan: () => false });
   const check = async (): Promise<VolumeView | null> => {
     const view = await read();
-    return eligibleHosts([], view).some(({ name }) => name === node || node === '') ? view : null;
+    const hasNode = (one: VolumeView): boolean =>
+      eligibleHosts([], one).some(({ name }) => name === node || node === '');
+    return [view, ignoringDefects(view)].find(hasNode) ?? null;
   };
   return (await lookFor(check, { forMs: 20_000, everyMs: 500 }, access.signal)) ?? read();
 }

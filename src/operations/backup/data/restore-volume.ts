@@ -67,6 +67,7 @@ import { overwriteVolume } from '../../../planning/steps/grants.ts';
 import { type Confirmation, confirmPlan } from '../../../workspace/confirm-plan.ts';
 import type { FencePlan } from '../../../planning/lifecycle/fence.ts';
 import { fenceWriters, lossQuestion, planWriterFence, runningNames, writerWarnings } from './fence-writers.ts';
+import { ignoringDefects } from '../../../planning/recovery/defects.ts';
 
 export interface DataRequest extends OpenOptions {
   readonly volume: string;
@@ -192,7 +193,7 @@ async function planVolumeRestore(
   const startedEmpty = nodesFoundEmpty(restores, volume);
   const plan = planRestore(
     { ...request, startedEmpty, origin: originOf(backup, request.original ?? volume, view) },
-    view,
+    ws.choice.defects === undefined ? view : ignoringDefects(view),
   );
   const { node, replaces } = plan;
   if (!replaces) warnOfMovedCopy(ws, volume, backup, cluster.view);
@@ -294,7 +295,7 @@ async function execute(
 ): Promise<string | null> {
   const { swarm, signal } = access;
   const { volume, use, report, timeoutMs } = options;
-  const wait = { timeoutMs, signal, report };
+  const wait = { timeoutMs, signal, report, isRecovery: ws.choice.defects !== undefined };
   await using node = await access.open(name);
   const { source } = backup;
   await using _lock = await DataLock.take(node, [source]);

@@ -10,6 +10,7 @@ import { readDisks } from '../../../swarm/volumes/disk-record.ts';
 import { readVolumeView } from '../../../swarm/volumes/read-view.ts';
 import { readDeferred } from '../../../workspace/deferred-work.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
+import { ignoringDefects } from '../../../planning/recovery/defects.ts';
 
 export async function readAffectedCopies(
   ws: Workspace,
@@ -26,13 +27,18 @@ export async function readAffectedCopies(
     ? await readVolumeView({ swarm, signal: ws.signal }, { scan: () => false }).catch(failureIn)
     : null;
 
-  return affectedCopies({
+  const facts = {
     nodes,
     machines: Object.values(ws.cluster().state.machines),
     declaredLost: lostMachines(readDeferred(ws)).flatMap((one) => (wasAbandoned(one) ? [] : one.machine)),
     record,
     disks,
     restores,
-    view: isBeltError(view) ? null : view,
-  });
+  };
+  if (view === null || isBeltError(view)) return affectedCopies({ ...facts, view: null });
+
+  // A node that stays drained only gets the data that no other node can take.
+  const copies = affectedCopies({ ...facts, view });
+  const waiting = affectedCopies({ ...facts, view: ignoringDefects(view) });
+  return [...copies, ...waiting.filter(({ volume }) => !copies.some((one) => one.volume === volume))];
 }

@@ -44,6 +44,8 @@ import { ScheduleHold } from './hold-schedule.ts';
 import { describeLosses, type Losses, readLosses } from './losses.ts';
 import { awaitProtection } from './protection.ts';
 import { propose } from '../../../workspace/propose.ts';
+import { withDrainedNodes } from '../../../planning/recovery/defects.ts';
+import { findDrainedNodes, retestDrainedNodes, toleratingDefects } from '../drained-nodes.ts';
 
 export interface Recovered extends Losses {
   /** What was wrong. Empty if the cluster was healthy. */
@@ -70,6 +72,8 @@ class Progress {
   readonly volumes: VolumeOutcome[] = [];
   readonly failures: BeltError[] = [];
   summary = '';
+  /** Whether no repair was left, so that the services were checked. */
+  hasVerified = false;
   /** The last plan that was shown. Its backups are the ones that the stages restore. */
   plan: PresentedPlan | null = null;
   /** The first stage of that plan. */
@@ -267,7 +271,8 @@ const obstacleOf = ({ facts, undecided, rejection }: Round): BeltError | null =>
  * Throws `protected` without consent, `refused` if nothing can be done, and `partly` if the cluster is not protected.
  * After the first step, every error is `partly`.
  */
-export async function recoverCluster(origin: Workspace, given: RecoverRequest): Promise<Recovered> {
+export async function recoverCluster(ws: Workspace, given: RecoverRequest): Promise<Recovered> {
+  const origin = toleratingDefects(ws);
   checkRequest(origin, given);
   await requireFolder(origin, given);
 
@@ -278,12 +283,15 @@ export async function recoverCluster(origin: Workspace, given: RecoverRequest): 
     await protectCluster(origin, round, progress);
     return services;
   };
-  const services = await recover().catch((error: unknown) => {
+  const result = await recover().catch((error: unknown) => {
     origin.signal.throwIfAborted();
     return withFailures(failureIn(error), progress);
   });
 
   const { summary, steps, volumes } = progress;
+  const failure = isBeltError(result) ? result : null;
+  const drained = failure === null || steps.length > 0 || progress.hasVerified ? await findDrainedNodes(origin) : [];
+  const services = withDrainedNodes(failure, drained) ?? result;
   if (isBeltError(services) && services.code !== 'partly') throw services;
   const losses = await readLosses(origin.with({}), { volumes, backups: progress.plan?.backups, beganAt });
   if (isBeltError(services)) throw withLosses(services, describeLosses(losses));
@@ -329,7 +337,9 @@ async function repairCluster(
     if (given.relocate?.length) await cancelUnneeded(origin.with({}));
 
     await finishAdmissions(origin.with({}));
+    await retestDrainedNodes(origin);
     await recoverClusterFile(origin.with({}));
+    progress.hasVerified = true;
 
     const { services, failure, mayPass } = await verifyApplication(origin.with({}));
     if (failure === null) return { round, services };
@@ -348,7 +358,10 @@ async function protectCluster(origin: Workspace, round: Round, progress: Progres
   const { backupFailure, changedAt, steps } = progress;
   const leaderTime = steps.length === 0 ? null : (await withSwarm(ws, ws.cluster(), readBackupState)).now;
   const since = leaderTime && leaderTime - (monotonicMs() - changedAt);
-  const left = await awaitProtection(ws, { since, backupFailure, timeoutMs: round.request.timeoutMs });
+  // A dump fails for as long as its service waits for a drained node.
+  const isHopeless = backupFailure !== null && ws.choice.defects?.isEmpty === false;
+  const timeoutMs = isHopeless ? 0 : round.request.timeoutMs;
+  const left = await awaitProtection(ws, { since, backupFailure, timeoutMs });
   if (left.length > 0) throw unprotectedError(ws.clusterName, left);
 }
 

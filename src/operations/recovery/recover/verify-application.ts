@@ -40,7 +40,7 @@ function adviceFor([problem]: readonly ServiceDataProblem[], services: ServiceHe
 }
 
 export async function verifyApplication(ws: Workspace): Promise<Verified> {
-  const { services, problems } = await awaitApplication(ws, [], WAIT_MS);
+  const { services, problems, awaitsDrainedNode } = await awaitApplication(ws, [], WAIT_MS);
   const data = await findDataProblems(ws).catch(failureIn);
   if (isBeltError(data)) return { services, failure: data, mayPass: true };
 
@@ -49,5 +49,5 @@ export async function verifyApplication(ws: Workspace): Promise<Verified> {
 
   const hint = { ...adviceFor(data, services), verbatim: true } as const;
   const failure = new BeltError('refused', ['The nodes are healthy.', ...lines].join('\n'), { hint });
-  return { services, failure, mayPass: data.every(({ kind }) => kind === 'unreachable') };
+  return { services, failure, mayPass: !awaitsDrainedNode && data.every(({ kind }) => kind === 'unreachable') };
 }

@@ -19,6 +19,8 @@ import { afterNodesChangedIfLed } from '../../lifecycle/nodes-changed.ts';
 import { consentIn, describeSuccession } from '../../../planning/lifecycle/succession.ts';
 import { confirmSuccession } from '../../lifecycle/succession.ts';
 import { rebuildCommand } from '../rebuild/fence-rebuild.ts';
+import { withDrainedNodes } from '../../../planning/recovery/defects.ts';
+import { findDrainedNodes, toleratingDefects } from '../drained-nodes.ts';
 
 export type { Relocated, RelocatingRequest };
 
@@ -37,8 +39,13 @@ export async function rebuildAndRelocate(origin: Workspace, request: RelocatingR
     await addOperatorAccess(origin, allowFrom);
     await admitOperator(origin.with({}));
   }
-  const ws = origin.with({ plannedBackups: origin.choice.plannedBackups ?? new Map() });
-  return withSilenceWatch(ws, rules, (watched) => (rules.length === 0 ? rebuild : relocate)(watched, request));
+  const ws = toleratingDefects(origin).with({ plannedBackups: origin.choice.plannedBackups ?? new Map() });
+  const recover = rules.length === 0 ? rebuild : relocate;
+  const result = await withSilenceWatch(ws, rules, (watched) => recover(watched, request));
+
+  // `belt recover` reports them at its own end.
+  const drained = origin.choice.defects === undefined ? await findDrainedNodes(ws) : [];
+  return drained.length === 0 ? result : { ...result, drained };
 }
 
 async function rebuild(ws: Workspace, request: RelocatingRequest): Promise<Relocated> {
@@ -109,7 +116,10 @@ async function confirm(ws: Workspace, request: RelocatingRequest, plan: Relocati
 }
 
 /** The error for everything that is not back, or null. */
-export function relocationFailure(result: Relocated): BeltError | null {
+export const relocationFailure = (result: Relocated): BeltError | null =>
+  withDrainedNodes(lossesOf(result), result.drained ?? []);
+
+function lossesOf(result: Relocated): BeltError | null {
   const nodes = rebuildFailure(result);
   const lines = [volumeFailure(result.volumes)?.message ?? [], result.problems].flat();
   if (lines.length === 0) return nodes;

@@ -16,6 +16,7 @@ import { declareStage, orderStage, type RelocationPlan, settleStage } from './ph
 import { planSwarmMove, type RelocatingRequest, type SwarmMove } from './plan-move.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import { breakLostLease } from '../lost-lease.ts';
+import type { DrainedNode } from '../../../planning/recovery/defects.ts';
 
 /** The wait for the services, and the wait if some of them lack their data, ms. */
 const HEALTHY_MS = { usual: 600_000, hopeless: 30_000 } as const;
@@ -24,6 +25,8 @@ export interface Relocated extends Rebuilt {
   readonly volumes: readonly VolumeOutcome[];
   /** What has not followed the nodes. */
   readonly problems: readonly string[];
+  /** The nodes that stay drained, if there are any. */
+  readonly drained?: readonly DrainedNode[];
 }
 
 /** Runs a plan whose acts the caller has granted. Throws `locked` if more machines have failed since. */

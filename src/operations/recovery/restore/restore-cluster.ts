@@ -25,6 +25,8 @@ import { resultOf } from './result.ts';
 import type { StateFile } from './source.ts';
 import { clusterFiles } from '../../../state/cluster.ts';
 import { noteUnrecorded } from '../../certs/unrecorded.ts';
+import { withDrainedNodes } from '../../../planning/recovery/defects.ts';
+import { findDrainedNodes, toleratingDefects } from '../drained-nodes.ts';
 
 export interface RestoredCluster extends Pick<Findings, 'balancers' | 'controller'> {
   readonly backup: BackupDescription;
@@ -58,8 +60,13 @@ async function stateFileOf(ws: Workspace, found: FileEntry, request: RestoreRequ
 }
 
 /** Throws as `chooseBackup()` refuses, and as {@link restoreCluster} does. */
-export function restoreFromBackup(origin: Workspace, request: RestoreRequest): Promise<RestoredCluster> {
-  return withLostManagers(origin, request, (ws) => findAndRestore(ws, request));
+export async function restoreFromBackup(origin: Workspace, request: RestoreRequest): Promise<RestoredCluster> {
+  const tolerant = toleratingDefects(origin);
+  const restored = await withLostManagers(tolerant, request, (ws) => findAndRestore(ws, request));
+
+  // `belt recover` reports them at its own end.
+  const drained = origin.choice.defects === undefined ? await findDrainedNodes(tolerant) : [];
+  return { ...restored, failure: withDrainedNodes(restored.failure, drained) };
 }
 
 async function findAndRestore(ws: Workspace, request: RestoreRequest): Promise<RestoredCluster> {

@@ -133,7 +133,7 @@ export async function verifyApplication(restore: Restore): Promise<void> {
   findings.health = await awaitApplication(ws, stopped, isHopeless ? Math.min(timeoutMs, SHORT_WAIT_MS) : timeoutMs);
 
   // This also keeps `docker service rollback` from returning to the stopped service.
-  const wait = { timeoutMs, signal: ws.signal, report: () => undefined };
+  const wait = { timeoutMs, signal: ws.signal, report: () => undefined, isRecovery: true };
   if (findings.health.problems.length === 0 && data.started.length > 0)
     await attempt(restore, 'start the services', () =>
       withSwarm(ws, ws.cluster(), (swarm) => awaitStarted(swarm, data.started, wait)),

@@ -149,7 +149,7 @@ export async function awaitTasks({ ws, plan, data, volumes, report }: DataStage)
   if (data.started.length === 0 || plan.lacksImages) return;
 
   const { swarm, signal } = volumes();
-  await awaitStarted(swarm, data.started, { timeoutMs: START_MS, signal, report }).catch((error: unknown) =>
-    ws.tell('volume_backup', failureIn(error).message),
+  await awaitStarted(swarm, data.started, { timeoutMs: START_MS, signal, report, isRecovery: true }).catch(
+    (error: unknown) => ws.tell('volume_backup', failureIn(error).message),
   );
 }
