@@ -222,7 +222,8 @@ describe.skipIf(skipReason !== null)('a cluster of 0.9.0 that cannot be upgraded
 
   test('is restored with the remaining machine of 0.9.0 as its manager', async () => {
     await site.belt('swarm demote mg0 --force --yes');
-    await site.belt('backup create --yes');
+    await site.belt('backup create --to store --yes');
+    await site.belt('swarm leave mg0 --allow-data-loss --yes');
     await site.belt("rm 'mg[1:2]' --force --allow-data-loss --yes");
 
     await site.belt('backup restore latest --without-services --managers mg0 --yes');
