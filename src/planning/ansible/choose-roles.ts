@@ -4,10 +4,13 @@
  * A manager holds the CA key, so belt only takes a group whose whole name says so: `swarm_managers`, but not `db_master`.
  */
 import { InventoryError } from './host-patterns.ts';
+import type { DeclaredRole } from './role-variables.ts';
+import { DATABASE, MANAGER, means, mentions, OTHER_PURPOSE, RANK, SWARM, WORKER } from './role-words.ts';
 
 export interface GroupedHost {
   readonly name: string;
   readonly groups: readonly string[];
+  readonly declared?: DeclaredRole | undefined;
 }
 
 export interface RoleRequest {
@@ -41,35 +44,23 @@ export class UnclearRoles extends InventoryError {
   }
 }
 
-const MANAGER = /^(manager|master|leader|controlplane)s?$/;
-const WORKER = /^(worker|agent|slave|minion)s?$/;
-/** Words that say nothing about a role. A name that has only these is a group of the whole swarm. */
-const SWARM = /^(swarm|docker|cluster|kube|k[38]s|rke2?|node|host|server)s?$/;
-const RANK = /^(primary|secondary|main|first|initial|init|other|additional)$/;
-const DATABASE =
-  /^(db|database|dbserver|pg|pg(sql|bouncer|pool)|psql|postgres(ql)?|patroni|sql|(my|ms)sql|maria(db)?|galera|mongo(db)?|redis|valkey|memcached|cassandra|clickhouse|elastic(search)?|opensearch|kafka|rabbit(mq)?|replica|standby)s?$/;
-const INFRASTRUCTURE =
-  /^(bastion|jump|jumphost|jumpbox|gateway|vpn|lb|loadbalancer|haproxy|nfs|nas|storage|workstation)s?$/;
-const OTHER_PURPOSE = new RegExp(`${DATABASE.source}|${INFRASTRUCTURE.source}`);
-
-const wordsOf = (name: string): string[] =>
-  name
-    .toLowerCase()
-    .replace(/(control|load)[_-](plane|balancer)/, '$1$2')
-    .split(/[^a-z\d]+/)
-    .map((word) => (/^(k[38]s|rke2)$/.test(word) ? word : word.replace(/\d+$/, '')))
-    .filter(Boolean);
-
-const mentions = (name: string, pattern: RegExp): boolean => wordsOf(name).some((word) => pattern.test(word));
-
-const means = (name: string, role: RegExp): boolean =>
-  mentions(name, role) && wordsOf(name).every((word) => role.test(word) || SWARM.test(word) || RANK.test(word));
-
 const shortName = ({ name }: GroupedHost): string => name.split('.')[0] ?? '';
 const isCalled = (host: GroupedHost, pattern: RegExp): boolean =>
   [shortName(host), ...host.groups].some((name) => mentions(name, pattern));
 
-export const hasRole = (host: GroupedHost): boolean => isCalled(host, MANAGER) || isCalled(host, WORKER);
+const isDeclared = ({ declared }: GroupedHost, role: DeclaredRole['role']): boolean => declared?.role === role;
+
+export const hasRole = (host: GroupedHost): boolean =>
+  isCalled(host, MANAGER) || isCalled(host, WORKER) || isDeclared(host, 'manager') || isDeclared(host, 'worker');
+
+/** The error for a variable that belt would otherwise have to overrule. `what` follows the variable's name. */
+const againstVariable = ({ name, declared }: GroupedHost, what: string): UnclearRoles =>
+  new UnclearRoles(`${declared?.place}: ${declared?.key} of ${name} ${what}`, []);
+
+function withVariable<Host extends GroupedHost>(hosts: readonly Host[], role: DeclaredRole['role']): Selection<Host> {
+  const own = hosts.filter((host) => isDeclared(host, role));
+  return { hosts: own, reason: `variable ${listed([...new Set(own.map(({ declared }) => declared?.key ?? ''))])}` };
+}
 
 const SHOWN_MAX = 10;
 const listed = (names: readonly string[]): string =>
@@ -148,10 +139,44 @@ function guessManagers<Host extends GroupedHost>(hosts: readonly Host[], groups:
 
   const peers = hosts.filter((host) => !isCalled(host, OTHER_PURPOSE));
   if (new Set(peers.map((host) => host.groups.join())).size !== 1) throw noClearManagers(groups);
+
+  const hinted = peers.find((host) => isDeclared(host, 'hint'));
+  if (hinted !== undefined) throw againstVariable(hinted, 'may be about the roles, and no group has the managers');
   return {
     hosts: peers.slice(0, peers.length < 3 ? 1 : 3),
     reason: 'the first hosts, because no group has the managers',
   };
+}
+
+/** Without a group of managers, the variables decide. belt only guesses among the `pool` that they leave open. */
+function managersWithoutGroup<Host extends GroupedHost>(
+  hosts: readonly Host[],
+  pool: readonly Host[],
+  groups: readonly string[],
+): Selection<Host> {
+  const declared = withVariable(hosts, 'manager');
+  const [first] = declared.hosts;
+  const stranger = declared.hosts.find((host) => host.groups.join() !== first?.groups.join());
+  if (stranger !== undefined)
+    throw againstVariable(
+      stranger,
+      `names a manager, but ${first?.name} has other groups, and may be in another swarm`,
+    );
+  if (first !== undefined) return declared;
+
+  const open = pool.filter((host) => !isDeclared(host, 'worker') && !isDeclared(host, 'none'));
+  const [decided] = pool;
+  if (open.length === 0 && decided !== undefined) throw againstVariable(decided, 'names no manager, and no other does');
+  return guessManagers(open, groups);
+}
+
+/** Throws {@link UnclearRoles} if a variable contradicts the managers that belt has found. */
+function requireAgreement(hosts: readonly GroupedHost[], managers: Selection<GroupedHost>): void {
+  const chosen = new Set(managers.hosts);
+  for (const host of hosts) {
+    if (isDeclared(host, 'unclear') || isDeclared(host, 'hint') || host.declared === undefined) continue;
+    if (isDeclared(host, 'manager') !== chosen.has(host)) throw againstVariable(host, `contradicts ${managers.reason}`);
+  }
 }
 
 const OTHER_HOSTS = 'the other hosts, because no group has the workers';
@@ -165,6 +190,25 @@ function chooseWorkers<Host extends GroupedHost>(hosts: readonly Host[], groups:
 
   const others = hosts.filter((host) => !isCalled(host, OTHER_PURPOSE));
   return { hosts: others, reason: OTHER_HOSTS };
+}
+
+/** Adds the hosts that a variable calls workers, and removes those that one keeps out of the swarm. */
+function withDeclaredWorkers<Host extends GroupedHost>(
+  hosts: readonly Host[],
+  chosen: Selection<Host>,
+): Selection<Host> {
+  const declared = withVariable(hosts, 'worker');
+  if (declared.hosts.length > 0 && chosen.reason === OTHER_HOSTS) return declared;
+
+  const kept = new Set(chosen.hosts.filter((host) => !isDeclared(host, 'none')));
+  if (declared.hosts.every((host) => kept.has(host))) return { hosts: [...kept], reason: chosen.reason };
+  return { hosts: [...kept.union(new Set(declared.hosts))], reason: `${chosen.reason}, and ${declared.reason}` };
+}
+
+/** `--topology` takes the first candidates. */
+function managersFirst<Host extends GroupedHost>({ hosts, reason }: Selection<Host>): Selection<Host> {
+  const rank = (host: Host): number => Number(isDeclared(host, 'worker')) - Number(isDeclared(host, 'manager'));
+  return { hosts: hosts.toSorted((a, b) => rank(a) - rank(b)), reason };
 }
 
 /** Throws {@link UnclearRoles} if the workers that belt has chosen may belong to another swarm. */
@@ -199,14 +243,19 @@ export function chooseRoles<Host extends GroupedHost>(hosts: readonly Host[], re
   const groups = [...new Set(hosts.flatMap((host) => host.groups))];
   requireGroups([...(request.managerGroups ?? []), ...(request.workerGroups ?? [])], groups);
 
-  const workers = request.workerGroups ? inGroups(hosts, request.workerGroups) : chooseWorkers(hosts, groups);
+  const found = request.workerGroups ? inGroups(hosts, request.workerGroups) : chooseWorkers(hosts, groups);
+  const workers = request.workerGroups ? found : withDeclaredWorkers(hosts, found);
   const managerGroups = request.managerGroups ?? managerGroupsAmong(hosts, groups);
   const isOfSwarm = !groups.some((name) => means(name, WORKER)) && request.workerGroups === undefined;
+  const unclear = managerGroups.length === 0 ? hosts.find((host) => isDeclared(host, 'unclear')) : undefined;
+  if (unclear !== undefined) throw againstVariable(unclear, 'is neither clearly manager nor worker');
+
   const candidates =
     managerGroups.length > 0
-      ? inGroups(hosts, managerGroups)
-      : guessManagers(isOfSwarm ? workers.hosts : hosts, groups);
+      ? managersFirst(inGroups(hosts, managerGroups))
+      : managersWithoutGroup(hosts, isOfSwarm ? found.hosts : hosts, groups);
 
+  if (request.managerGroups === undefined) requireAgreement(hosts, candidates);
   if (request.workerGroups === undefined) requireClearWorkers(workers, managerGroups, groups);
 
   const nodes = new Set([...candidates.hosts, ...workers.hosts]);
@@ -218,6 +267,10 @@ export function chooseRoles<Host extends GroupedHost>(hosts: readonly Host[], re
   const worker = managers.find((host) => !named.has(host) && isCalled(host, WORKER));
   if (worker !== undefined)
     throw new UnclearRoles(`${worker.name} would be a manager, but the inventory calls it a worker`, managerGroups);
+
+  const overruled = managers.find((host) => !named.has(host) && isDeclared(host, 'worker'));
+  if (overruled !== undefined)
+    throw againstVariable(overruled, `names a worker, but --topology requires ${count} managers`);
 
   const isResized = count !== candidates.hosts.length;
   return {

@@ -8,6 +8,7 @@ import { chooseRoles, hasRole, type RoleRequest, type Selection } from './choose
 import { InventoryError } from './host-patterns.ts';
 import type { InventoryHost } from './inventory.ts';
 import { type AnsibleDefaults, type Login, loginOf, problemOf, usableValue } from './logins.ts';
+import { type DeclaredRole, declaredRole } from './role-variables.ts';
 
 export interface LeftOutHost {
   readonly name: string;
@@ -28,7 +29,7 @@ export interface ImportRequest extends RoleRequest {
   readonly defaults: AnsibleDefaults;
 }
 
-type Host = InventoryHost & Login;
+type Host = InventoryHost & Login & { readonly declared: DeclaredRole | undefined };
 
 const addressOf = (host: Host): string => usableValue(host.address) ?? host.name;
 const portOf = (host: Host): number => Number(usableValue(host.port) ?? SSH_PORT);
@@ -53,7 +54,7 @@ function mergeAliases(hosts: readonly Host[]): { readonly merged: Host[]; readon
 }
 
 function requireLogin(host: Host): void {
-  const problem = problemOf(host.address) ?? problemOf(host.port) ?? problemOf(host.user);
+  const problem = problemOf(host.connection) ?? problemOf(host.address) ?? problemOf(host.port) ?? problemOf(host.user);
   if (problem !== undefined) throw new InventoryError(problem);
   if (!isHost(addressOf(host)))
     throw new InventoryError(`${host.place}: ${JSON.stringify(addressOf(host))} is neither an address nor a host name`);
@@ -81,7 +82,9 @@ function warningsFor(hosts: readonly Host[], entries: readonly NamedHost[], { va
 
 /** A value that belt cannot use only matters for a host that becomes a node. Throws {@link InventoryError}. */
 export function importHosts(inventory: readonly InventoryHost[], request: ImportRequest): ImportedHosts {
-  const all = inventory.map((host): Host => ({ ...host, ...loginOf(host, request.defaults) }));
+  const all = inventory.map(
+    (host): Host => ({ ...host, ...loginOf(host, request.defaults), declared: declaredRole(host) }),
+  );
   const skipped = all.flatMap((host) => {
     const reason = obstacleOf(host);
     return reason === null ? [] : { name: host.name, reason };

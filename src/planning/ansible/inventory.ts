@@ -30,6 +30,9 @@ export interface InventoryHost {
   readonly groups: readonly string[];
   /** Variables are looked up on demand, because a copy for each host would not fit into memory. */
   readonly variable: (key: string) => Variable | undefined;
+  /** Where its variables are set. The hosts of the same groups share one `inherited`. */
+  readonly own: readonly Variables[];
+  readonly inherited: readonly Variables[];
 }
 
 /** The variables in one directory's `group_vars` and `host_vars`. */
@@ -76,18 +79,21 @@ export class Inventory {
   hosts(folders: readonly VariableFiles[]): InventoryHost[] {
     for (const name of [...this.#groups.keys()]) this.#depthOf(name, []);
 
-    const known = new Map<string, Omit<InventoryHost, 'name' | 'place'>>();
+    const known = new Map<string, Omit<InventoryHost, 'name' | 'place' | 'own'>>();
     return [...this.#hosts].map(([name, { place, groups, layers }]) => {
       const key = [...groups].join('\n');
       const shared = known.get(key) ?? this.#inherited(groups, folders);
       known.set(key, shared);
 
       const own = [...layers, ...folders.map((folder) => folder.ofHost(name))];
-      return { name, place, groups: shared.groups, variable: (one) => lookUp(own, one) ?? shared.variable(one) };
+      return { ...shared, name, place, own, variable: (one) => lookUp(own, one) ?? shared.variable(one) };
     });
   }
 
-  #inherited(direct: ReadonlySet<string>, folders: readonly VariableFiles[]): Omit<InventoryHost, 'name' | 'place'> {
+  #inherited(
+    direct: ReadonlySet<string>,
+    folders: readonly VariableFiles[],
+  ): Omit<InventoryHost, 'name' | 'place' | 'own'> {
     const lineage = new Set(direct);
     for (const name of lineage) for (const parent of this.#group(name).parents.keys()) lineage.add(parent);
     lineage.delete(ALL);
@@ -104,7 +110,11 @@ export class Inventory {
       ...folders.map((folder) => folder.ofGroup(ALL)),
       ...folders.flatMap((folder) => groups.map(folder.ofGroup)),
     ].filter(({ size }) => size > 0);
-    return { groups: groups.filter((name) => name !== UNGROUPED), variable: (key) => lookUp(layers, key) };
+    return {
+      groups: groups.filter((name) => name !== UNGROUPED),
+      inherited: layers,
+      variable: (key) => lookUp(layers, key),
+    };
   }
 
   #count(memberships: number): void {

@@ -166,6 +166,39 @@ test.for([
   for (const host of words.split(' ').filter((word) => !word.startsWith('['))) expect(output).toContain(`  ${host} `);
 });
 
+const withVariables = (lines) => project({ hosts: lines.replaceAll('; ', '\n') });
+
+test.for([
+  ['[swarm]; w[1:3] swarm_role=worker; m1 swarm_role=manager', 'm1 / w[1:3]'],
+  ['[swarm]; w[1:3]; m1 node_type=manager; [swarm:vars]; node_type=worker', 'm1 / w[1:3]'],
+  ['[swarm]; w[1:3]; m1 swarm_manager=true', 'm1 / w[1:3]'],
+  ['w[1:3] is_manager=no; m1', 'm1 / w[1:3]'],
+  ['w1 role=worker; m1 role=manager; mail role=smtp', 'm1 / w1'],
+  ['[swarm]; x1 swarm_role=none; h[1:3]', 'h[1:3] / '],
+  ['[managers]; m1 swarm_leader=true; m[2:3] swarm_leader=false; [db]; pg1 swarm_role=worker', 'm[1:3] / pg1'],
+  ['[swarm]; h[1:3] mysql_role=master ansible_user=manager', 'h[1:3] / '],
+])('the variables of %s give the roles %s', async ([lines, roles]) => {
+  const { belt, written } = withVariables(lines);
+  const { exit, output } = await belt('init --inventory hosts');
+  expect(exit, output).toBe(0);
+  expect(rolesOf(written())).toBe(roles);
+});
+
+test.for([
+  ['[managers]; a1 swarm_role=worker', 'swarm_role of a1'],
+  ['[managers]; a1; [app]; b1 swarm_role=manager', 'swarm_role of b1'],
+  ['h[1:3] swarm_role=worker', 'swarm_role of h1'],
+  ['h[1:3]; h4 swarm_role=mgr', 'swarm_role of h4'],
+  ['h[1:3]; h4 swarm_role="{{ other }}"', 'swarm_role of h4'],
+  ['h[1:3]; h4 function=manager', 'function of h4'],
+  ['h[1:4]; [all:vars]; swarm_manager_host=h4', 'swarm_manager_host of h1'],
+  ['[prod]; p1 swarm_role=manager; [test]; t1 swarm_role=manager', 'swarm_role of t1'],
+  ['h1 ansible_connection="{{ lookup(1) }}"', 'ansible_connection of h1'],
+])('%s is refused, and the error names %s', async ([lines, variable]) => {
+  const { exit, output } = await withVariables(lines).belt('init --inventory hosts');
+  expect([exit, output]).toEqual([2, expect.stringContaining(variable)]);
+});
+
 test.for([
   ['[swarm_leader] a1 [swarm_manager] a2 a3', 'Several groups', 'a[1:3] / '],
   ['[managers] m1 [workers] m1 w1', 'calls it a worker', 'm1 / w1'],
