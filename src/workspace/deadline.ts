@@ -52,6 +52,14 @@ export class Deadline {
     }
   }
 
+  /** Adds a wait that a service's own settings require to the default timeout. */
+  extend(ms: number): void {
+    if (this.#isFixed) return;
+    clearTimeout(this.#timer);
+    this.#end += ms;
+    this.#arm();
+  }
+
   /** The limit for a wait inside {@link excluding}: `ms`, unless an explicit timeout ends at `by` first. */
   allowance(ms: number, by: number): number {
     return this.#isFixed ? Math.min(ms, by - performance.now()) : ms;

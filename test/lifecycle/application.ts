@@ -53,6 +53,8 @@ export function composeFile(edits, { name: stack = STACK, keepsVolumes = false }
         image,
         environment,
         ...(edit.domain && { labels: { 'belt.domain': edit.domain } }),
+        ...(edit.hostPort && { ports: [{ target: 80, published: edit.hostPort, mode: 'host' }] }),
+        ...(edit.stopSeconds && { stop_grace_period: `${edit.stopSeconds}s` }),
         volumes,
         deploy: {
           ...(mode ? { mode } : { replicas }),

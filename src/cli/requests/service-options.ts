@@ -9,7 +9,7 @@ export const ATTACH = {
 } as const;
 
 export const HEALTH_WAIT = {
-  timeout: text('Time limit for the whole command (default: 10m, plus waits for load balancers)'),
+  timeout: text('Time limit for the whole command (default: 10m, plus the waits of services and load balancers)'),
   'healthy-for': textOr('10s', 'Time that every task must stay healthy'),
 } as const;
 

@@ -12,6 +12,7 @@ import { readRouteTable } from '../../swarm/domains/routes.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
 import { pruneReleases } from '../../swarm/stacks/objects.ts';
 import { readLiveServices } from '../../swarm/stacks/read-stack.ts';
+import { longestStopMs } from '../../planning/stacks/required-waits.ts';
 import { readReleases } from '../../swarm/stacks/releases.ts';
 import type { ReleaseInput } from '../declaration/release-kind.ts';
 import { findPortHolders } from '../domains/plan-proxy.ts';
@@ -45,7 +46,8 @@ export async function passPortsToProxy(
   for (const { ID } of holders) await updateService(swarm, ID, (spec) => withoutProxyPorts(spec as LiveSpec));
 
   await deadline.excluding(async () => {
-    await awaitFreePorts(input, installation.active, deadline.allowance(RELEASE_MS, deadline.verdictBy));
+    const releaseMs = RELEASE_MS + longestStopMs(holders);
+    await awaitFreePorts(input, installation.active, deadline.allowance(releaseMs, deadline.verdictBy));
     await startProxy(ws, swarm, installation, { timeoutMs: deadline.allowance(START_MS, deadline.verdictBy) });
   });
 }

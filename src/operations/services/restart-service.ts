@@ -3,6 +3,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { isCronjob } from '../../planning/docker/jobs.ts';
 import { isJob, modeOf } from '../../planning/docker/objects.ts';
 import { DEFINITION_LABEL, type LiveService, type LiveSpec, shortName } from '../../planning/stacks/live.ts';
+import { requiredUpdateMs } from '../../planning/stacks/required-waits.ts';
 import { heldBack, isHeldBack } from '../../planning/stacks/rollout.ts';
 import { orderWarning } from '../../planning/stacks/update-order.ts';
 import { DeploymentWatch, type StackObservation } from '../../planning/stacks/verdict.ts';
@@ -54,6 +55,7 @@ export function restartService(
         stepOn('deploy', [Spec.Name], `replace every task${rollout === undefined ? '' : ` (${rollout.note})`}`),
       );
       if (rollout !== undefined) ws.tell('stack_note', `Service ${Spec.Name}: ${rollout.note}`);
+      deadline.extend(requiredUpdateMs(service, Spec));
       const addsKeepalive = await lacksKeepalive(swarm, service);
       await updateService(swarm, id, (live) => {
         const spec = addsKeepalive ? withKeepalive(live as LiveSpec) : live;

@@ -1,11 +1,13 @@
 /** What the phases of a release do, and the state that they share. `release-phases.ts` has their order. */
 import { eachOf } from '../../concurrency/fan-out.ts';
 import { failureIn } from '../../errors.ts';
+import { isUpdating } from '../../planning/docker/health.ts';
 import { isCronjob, isIdle, withCompletions } from '../../planning/docker/jobs.ts';
 import { isJob } from '../../planning/docker/objects.ts';
 import { extensionOf, type Need } from '../../planning/stacks/compose.ts';
 import { DEFINITION_LABEL, type LiveService, referencesOf, shortName } from '../../planning/stacks/live.ts';
 import { currentRelease, isDefinedBy, named } from '../../planning/stacks/release-changes.ts';
+import { longestStopMs, requiredUpdateMs } from '../../planning/stacks/required-waits.ts';
 import { DeploymentWatch } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
@@ -89,12 +91,19 @@ export class ReleaseRun {
     this.#options = options;
     this.#watch = watchOf(planned, options, ws.ports.now());
     this.#writer = new ServiceWriter(ws, swarm, planned);
+
+    // An interrupted deployment has started these updates.
+    const updating = planned.before.services.filter(isUpdating);
+    options.deadline.extend(Math.max(0, ...updating.map((service) => requiredUpdateMs(service, service.Spec))));
   }
 
   async stopProject(): Promise<void> {
     const { takeover } = this.#planned;
     this.hasStopped = true;
-    if (takeover !== null) await suspendProject(this.#ws, this.#swarm, takeover);
+    if (takeover === null) return;
+
+    for (const { stopSeconds } of takeover.containers) this.#options.deadline.extend(Math.max(0, stopSeconds) * 1000);
+    await suspendProject(this.#ws, this.#swarm, takeover);
   }
 
   carryData(): Promise<void> {
@@ -157,11 +166,14 @@ export class ReleaseRun {
     await this.#beforeRemoval();
 
     this.hasStopped = true;
+    this.#options.deadline.extend(longestStopMs(services));
     await stopServices(this.#ws, this.#swarm, services, this.#options.deadline.verdictBy);
   }
 
   async deploy(names: readonly string[]): Promise<void> {
     const { stack, objects } = this.#planned.request;
+    this.#options.deadline.extend(Math.max(0, ...names.map((name) => this.#updateMs(name))));
+
     try {
       if (!this.#hasObjects) await createObjects(this.#swarm, stack, objects);
       this.#hasObjects = true;
@@ -215,6 +227,13 @@ export class ReleaseRun {
     );
     this.services = this.services.filter(({ Spec }) => !removed.includes(shortName(Spec)));
     await this.#refuseOutages(removed);
+  }
+
+  #updateMs(name: string): number {
+    const { before, rendered } = this.#planned;
+    const live = before.services.find(({ Spec }) => shortName(Spec) === name);
+    const wanted = rendered.services.get(name)?.spec;
+    return wanted === undefined ? 0 : requiredUpdateMs(live, wanted);
   }
 
   async #refuseOutages(pruned: readonly string[]): Promise<void> {

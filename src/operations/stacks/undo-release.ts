@@ -13,6 +13,7 @@ import {
   type LiveSpec,
   shortName,
 } from '../../planning/stacks/live.ts';
+import { longestStopMs, requiredUpdateMs } from '../../planning/stacks/required-waits.ts';
 import { heldBack, withOwnUpdateConfig } from '../../planning/stacks/rollout.ts';
 import { succeeding } from '../../planning/stacks/specification.ts';
 import { planUndo, type Restored } from '../../planning/stacks/undo.ts';
@@ -126,6 +127,7 @@ async function restoreServices(
   if (plan.dropped.length + plan.successors.length + plan.removed.length > 0)
     await beforeRemoval(ws, swarm, { limitMs: Math.min(deadline.reserveMs, deadline.endBy - performance.now()) / 4 });
   await remove(plan.dropped);
+  deadline.extend(longestStopMs(plan.successors));
   if (plan.successors.length > 0) await stopServices(ws, swarm, plan.successors, deadline.endBy);
 
   for (const { needs, services } of plan.waves) {
@@ -134,6 +136,8 @@ async function restoreServices(
       needs: new Map(needs.map((name) => [name, 'healthy'] as const)),
     };
     if (needs.length > 0) await awaitStack(ws, swarm, stack, watch, { ...wait, deadline: halfway() });
+
+    deadline.extend(Math.max(0, ...services.map((restored) => requiredUndoMs(restored))));
     for (const restored of services) await restoreService(ws, swarm, restored, { before, deadline });
   }
 
@@ -145,6 +149,10 @@ async function restoreServices(
 
   return (await awaitStack(ws, swarm, stack, watch, { title: 'rolling back', deadline: deadline.endBy })).problems;
 }
+
+/** A task of the earlier release may still be stopping. The sum is doubled, because a wait gets half of the time left. */
+const requiredUndoMs = ({ service, earlier }: Restored): number =>
+  2 * (longestStopMs([{ Spec: earlier }]) + requiredUpdateMs(service, earlier));
 
 async function restoreService(
   ws: Workspace,

@@ -10,6 +10,7 @@ import {
   hasHealthCheck,
   isOneTime,
   isUpdating,
+  isWanted,
   mayFinish,
   ONE_TIME_LABEL,
   staysExited,
@@ -19,7 +20,7 @@ import { runsOnce } from '../docker/jobs.ts';
 
 /** Failed tasks of one service after which a deployment fails. A pull error is less likely to go away than a crash. */
 const FAILURES_MAX = { crashes: 3, rejections: 2 } as const;
-/** How long a service may be unable to start a task. */
+/** How long a service may be unable to start a task, once no old task is stopping. */
 const BLOCKED_MS = 15_000;
 /** The shortest healthy period of a task that would stay exited. Swarm reports it as running for a while after its exit. */
 const EXIT_REPORT_MS = 5_000;
@@ -69,6 +70,8 @@ interface Progress {
   readonly exited: LiveTask | undefined;
   /** Whether Swarm lists a task as running on a node that is down. An update can wait for that task to stop. */
   readonly awaitsNode: boolean;
+  /** Whether one of its tasks is being stopped. It holds its host ports and reservations until it ends. */
+  readonly isStopping: boolean;
 }
 
 export class DeploymentWatch {
@@ -157,18 +160,19 @@ export class DeploymentWatch {
     const all = [...byName]
       .filter(([name]) => this.#expected.has(name))
       .map(([, service]) => this.#progressOf(service, tasks.get(service.ID) ?? [], stack.downNodes));
-    if (needs !== undefined) return this.#awaitNeeds(all, needs, now);
+    if (needs !== undefined) return this.#awaitNeeds(all, needs, now, stack);
     this.finished = all.filter(({ good }) => good.some(hasEnded)).map(({ service }) => service);
     if (all.some(({ isReady, failures }) => !isReady && failures.length === 0))
       for (const { ID } of all.flatMap(({ failures }) => failures)) this.#excused.add(ID);
-    const problems = all.flatMap((progress) => this.#failureOf(progress, now) ?? []);
+    const problems = all.flatMap((progress) => this.#failureOf(progress, now, stack) ?? []);
     if (problems.length > 0) return { state: 'failed', problems };
     const waiting = all
       .map((progress) => ({ progress, leftMs: this.#leftMs(progress, now) }))
       .filter(({ progress, leftMs }) => !progress.isReady || leftMs > 0 || isUpdating(progress.service));
     this.remainingMs = Math.max(0, ...waiting.map(({ leftMs }) => leftMs));
     if (waiting.length === 0) return { state: 'healthy' };
-    const notes = waiting.map(({ progress: { service, good, wanted, isReady, awaitsNode }, leftMs }) => {
+    const notes = waiting.map(({ progress: { service, good, wanted, isReady, awaitsNode, isStopping }, leftMs }) => {
+      if (isStopping && !isReady) return `${shortName(service.Spec)} is stopping an old task`;
       const updating = `is still updating${awaitsNode ? ' (a task is on a node that is down)' : ''}`;
       const left = leftMs > 0 ? `must stay healthy for ${Math.ceil(leftMs / 1000)}s` : updating;
       return `${shortName(service.Spec)} ${isReady ? left : `has ${good.length} of ${wanted} tasks ready`}`;
@@ -184,7 +188,12 @@ export class DeploymentWatch {
     return { state: 'waiting', ready: all.length - waiting.length, note: notes.slice(0, 3).join(', '), problems: late };
   }
 
-  #awaitNeeds(all: readonly Progress[], needs: ReadonlyMap<string, Need>, now: number): Verdict {
+  #awaitNeeds(
+    all: readonly Progress[],
+    needs: ReadonlyMap<string, Need>,
+    now: number,
+    stack: StackObservation,
+  ): Verdict {
     const needOf = ({ service }: Progress): Need | undefined => needs.get(shortName(service.Spec));
     const waiting = all.filter((progress) => {
       const [need, { isReady, hasStarted, good }] = [needOf(progress), progress];
@@ -197,7 +206,7 @@ export class DeploymentWatch {
       this.#leftMs(progress, now);
       if (isStarting || !waiting.includes(progress)) for (const { ID } of progress.failures) this.#excused.add(ID);
     }
-    const problems = waiting.flatMap((progress) => this.#failureOf(progress, now) ?? []);
+    const problems = waiting.flatMap((progress) => this.#failureOf(progress, now, stack) ?? []);
     if (problems.length > 0) return { state: 'failed', problems };
     if (waiting.length === 0) return { state: 'healthy' };
     const late = waiting.map((one) =>
@@ -249,6 +258,7 @@ export class DeploymentWatch {
           ? current.findLast(({ Status }) => Status.State === 'complete')
           : undefined,
       awaitsNode: tasks.some(({ NodeID, Status }) => Status.State === 'running' && downNodes.has(NodeID ?? '')),
+      isStopping: tasks.some((task) => isBeingStopped(task, downNodes)),
       hasStarted: current.some(
         ({ ID, Status }) => !this.#old.has(ID) && /^(starting|running|complete|failed)$/.test(Status.State),
       ),
@@ -268,7 +278,7 @@ export class DeploymentWatch {
     return running.reduce((most, { ID }) => Math.max(most, (this.#runningSince.get(ID) ?? now) + healthyMs - now), 0);
   }
 
-  #failureOf(progress: Progress, now: number): ServiceProblem | null {
+  #failureOf(progress: Progress, now: number, stack: StackObservation): ServiceProblem | null {
     const { service, failures, starting, isReady } = progress;
     const name = shortName(service.Spec);
     if (service.Spec.Labels[DEFINITION_LABEL] !== this.#expected.get(name))
@@ -285,7 +295,11 @@ export class DeploymentWatch {
       return problemOf(progress, 'keeps failing');
     const isStuck = ({ Status }: LiveTask): boolean =>
       Status.State === 'new' || (Status.State === 'pending' && Status.Err !== '');
-    if (isReady || (starting.length === 0 ? isUpdating(service) : !starting.some(isStuck))) {
+    // Swarm creates a new task at once, and reports "no suitable node" until an old one has released what it needs.
+    const awaitsOldTask = (): boolean =>
+      progress.isStopping ||
+      (starting.some(isStuck) && stack.tasks.some((task) => isBeingStopped(task, stack.downNodes)));
+    if (isReady || (starting.length === 0 ? isUpdating(service) : !starting.some(isStuck)) || awaitsOldTask()) {
       this.#blockedSince.delete(name);
       return null;
     }
@@ -305,6 +319,9 @@ export class DeploymentWatch {
     return { service, reason: `has exited and is not running (${advice})`, task };
   }
 }
+
+const isBeingStopped = (task: LiveTask, downNodes: ReadonlySet<string>): boolean =>
+  !isWanted(task) && ['starting', 'running'].includes(task.Status.State) && !downNodes.has(task.NodeID);
 
 function problemOf({ service, failures, starting }: Progress, reason: string): ServiceProblem {
   return { service: shortName(service.Spec), reason, task: failures.at(-1) ?? starting[0] ?? null };

@@ -11,6 +11,7 @@ export interface Loss {
 }
 
 const isRunning = ({ wanted, state }: DockerTask): boolean => wanted && state === 'running';
+const isStopping = ({ wanted, state }: DockerTask): boolean => !wanted && state === 'running';
 
 /** Returns the services with tasks on `nodes` (Docker IDs), sorted by name. */
 export function lossesOn(nodes: ReadonlySet<string>, { services, tasks }: Workload): Loss[] {
@@ -122,7 +123,16 @@ export function shortfall(
   const pending = own.find((task) => task.wanted && task.state === 'waiting' && UNSCHEDULABLE.test(task.reason));
   const newest = own.filter(({ reason }) => reason !== '').toSorted((a, b) => b.at - a.at)[0];
   const why = (pending ?? newest)?.reason ?? '';
-  return { service: service.name, running, wanted, why, isUnschedulable: pending !== undefined };
+  // A task that is stopping still holds its host ports and reservations.
+  const mayGetRoom = tasks.some((task) => isStopping(task) && task.node !== null && present.has(task.node));
+  return { service: service.name, running, wanted, why, isUnschedulable: pending !== undefined && !mayGetRoom };
+}
+
+/** The longest `stop_grace_period` among the services that are stopping a task. */
+export function stoppingMs({ nodes, services, tasks }: Workload): number {
+  const up = new Set<string | null>(nodes.filter(({ ready }) => ready).map(({ id }) => id));
+  const owners = new Set(tasks.filter((task) => isStopping(task) && up.has(task.node)).map(({ service }) => service));
+  return Math.max(0, ...services.map(({ id, stopMs = 0 }) => (owners.has(id) ? stopMs : 0)));
 }
 
 /** The prefix of swarmkit's scheduling error (manager/scheduler/scheduler.go, noSuitableNode). */

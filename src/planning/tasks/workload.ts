@@ -73,6 +73,8 @@ export interface Service {
   readonly skipsBackup?: true | undefined;
   /** Whether tasks can write to a mount, so that running two at once could be harmful. */
   readonly writes: boolean;
+  /** Its `stop_grace_period`, if it sets one. */
+  readonly stopMs?: number | undefined;
   /** Whether tasks mount the Docker socket. */
   readonly usesEngine: boolean;
   /** Whether an update or rollback is in progress or paused. */

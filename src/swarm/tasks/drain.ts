@@ -14,7 +14,7 @@ import {
   trackUnschedulable,
 } from '../../planning/tasks/drain.ts';
 import type { Workload } from '../../planning/tasks/workload.ts';
-import { awaitWorkload, type WaitOptions } from './await-tasks.ts';
+import { awaitWorkload, WAIT_MS, type WaitOptions } from './await-tasks.ts';
 import { readWorkload } from './read-workload.ts';
 import { type DrainPlan, planDrain } from '../../planning/swarm/drain-plan.ts';
 import { scaleDown, scaleUp, untilReplaced } from './drain-surge.ts';
@@ -24,7 +24,7 @@ import type { Report } from '../../machines/progress.ts';
 import type { Swarm } from '../client/swarm.ts';
 
 /** The default timeout for draining a batch of nodes, ms. */
-export const DRAIN_MS = 600_000;
+export const DRAIN_MS: number = WAIT_MS;
 
 /** The part of the swarm client that a drain uses. */
 export type DrainSwarm = Pick<Swarm, 'cluster' | 'engine' | 'census'>;

@@ -1,4 +1,5 @@
 /** Reads and validates Swarm's services, tasks and nodes (see src/planning/tasks/workload.ts). */
+import { ownStopMs } from '../../planning/stacks/required-waits.ts';
 import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
@@ -89,6 +90,7 @@ export function toService({ ID, Spec, Endpoint, UpdateStatus }: ApiService): Ser
     disposable: isDisposable(Spec.Labels) || isDisposable(TaskTemplate.ContainerSpec?.Labels),
     skipsBackup: skipsBackup({ ...TaskTemplate.ContainerSpec?.Labels, ...Spec.Labels }),
     writes: mounts.some(({ ReadOnly, Type = '' }) => !ReadOnly && ['volume', 'bind', 'cluster'].includes(Type)),
+    stopMs: ownStopMs(Spec),
     usesEngine: mounts.some(({ Type, Source = '' }) => Type === 'bind' && Source.endsWith('/docker.sock')),
     updating: UPDATING.includes(UpdateStatus?.State ?? ''),
     updatePaused: UpdateStatus?.State === 'paused' || UpdateStatus?.State === 'rollback_paused',

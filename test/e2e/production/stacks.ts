@@ -208,6 +208,27 @@ export function stacks(cluster) {
     expect(await inDb('cat /data/row')).toBe('kept\n');
   });
 
+  test('an update waits for an old task that holds its host port for longer than 15 s', async () => {
+    const { node } = (await tasks()).shop_web;
+    const deploy = (RELEASE, seconds) => {
+      const web = {
+        image: IMAGE,
+        command: ['sh', '-c', `trap 'sleep ${seconds}; exit 0' TERM; sleep 9999 & wait`],
+        stop_grace_period: '40s',
+        environment: { RELEASE },
+        ports: [{ target: 8080, published: 8089, mode: 'host' }],
+        deploy: { placement: { constraints: [`node.hostname==${node}`] } },
+      };
+      write('slow.yaml', { services: { web } });
+      return cluster.belt('deploy -c slow.yaml slow --healthy-for 0');
+    };
+
+    await deploy('one', 20);
+    await deploy('two', 0);
+    expect(await cluster.belt("service exec slow_web -- sh -c 'echo $RELEASE' </dev/null")).toBe('two\n');
+    await cluster.belt('stack rm slow --yes');
+  });
+
   test('stack rm keeps the volume, and lets prune remove the images', async () => {
     await cluster.belt('stack rm shop --yes');
     expect(await json('volume ls')).toMatchObject([{ name: 'shop_data' }]);

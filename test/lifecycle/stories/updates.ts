@@ -12,7 +12,22 @@ const stopAgent = (node) => [
   breaks(`${node} (engine|agent)`, 'Connection refused', { code: 'unreachable', ...ALWAYS }),
 ];
 
+const SLOW_STOP = { hostPort: 8080, replicas: 1, constraint: 'node.hostname==node1' };
+
 export const UPDATE_STORIES = {
+  'a new task waits for the host port of an old one that stops slowly': [
+    setUp(edit('web', { ...SLOW_STOP, stopSeconds: 25 }), DEPLOY),
+    edit('web', { version: 1, stopSeconds: 100 }),
+    ok(DEPLOY, 'Deployed release'),
+    ok('service restart shop_web --healthy-for 2s'),
+    edit('web', { crashes: true }),
+    run(DEPLOY, 1, 'Rolled back to release', '!cannot be scheduled'),
+  ],
+  'a grace period that is longer than the default timeout fails no update': [
+    setUp(edit('web', { replicas: 1, stopSeconds: 700 }), DEPLOY),
+    edit('web', { version: 1 }),
+    ok(DEPLOY, 'Deployed release'),
+  ],
   'an update or rollback starts no second writer on any kind of mount': [
     setUp(editAll({ order }), edit('wiki', { order, disk: 10 }), edit('web', { order }), DEPLOY, WRITE),
     setUp(editAll({ version: 1 }), edit('wiki', { version: 1 }), AS_IN_0_6),

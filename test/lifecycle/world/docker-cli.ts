@@ -51,9 +51,24 @@ const MODES = {
   'replicated-job': { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } },
 };
 
+const portOf = ({ target, published, mode }) => ({
+  Protocol: 'tcp',
+  TargetPort: target,
+  PublishedPort: published,
+  PublishMode: mode,
+});
+
 function specOf(stack, file, name) {
   const [Labels, Name] = [{ [NAMESPACE]: stack }, `${stack}_${name}`];
-  const { image, environment = {}, labels, volumes = [], deploy } = file.services[name];
+  const {
+    image,
+    environment = {},
+    labels,
+    volumes = [],
+    ports = [],
+    stop_grace_period: grace,
+    deploy,
+  } = file.services[name];
   const { mode, replicas = 1, placement, update_config: update, rollback_config: rollback } = deploy;
   const memory = deploy.resources?.reservations?.memory;
   return {
@@ -67,7 +82,7 @@ function specOf(stack, file, name) {
       Monitor: Number.parseFloat(update.monitor) * (/ms$/.test(update.monitor) ? 1e6 : 1e9) || undefined,
     },
     RollbackConfig: rollback && { Parallelism: 1, Order: rollback.order ?? 'stop-first' },
-    EndpointSpec: { Mode: 'vip' },
+    EndpointSpec: { Mode: 'vip', ...(ports.length > 0 && { Ports: ports.map(portOf) }) },
     TaskTemplate: {
       ContainerSpec: {
         Image: image,
@@ -75,6 +90,7 @@ function specOf(stack, file, name) {
         Env: Object.entries(environment)
           .map(([key, value]) => `${key}=${value}`)
           .toSorted(),
+        ...(grace && { StopGracePeriod: Number.parseInt(grace, 10) * 1e9 }),
         Mounts: volumes.map((volume) => mountOf(stack, file, volume)),
       },
       Resources: memory ? { Reservations: { MemoryBytes: Number(memory) } } : {},

@@ -1,6 +1,7 @@
 /** Swarm's orchestrator, scheduler and task runner. Like Swarm, it knows nothing about data. */
 import { isDeepStrictEqual } from 'node:util';
 
+import { hostPortsOf } from '../../../src/planning/stacks/rollout.ts';
 import { clock } from '../runtime/clock.ts';
 import { lacksDevice, createContainer, removeContainer } from './disks.ts';
 import { checkOrder, checkOverlap } from '../releases.ts';
@@ -47,7 +48,11 @@ function createTask(world, service, slot, delayMs = 0) {
     JobIteration: service.JobStatus?.JobIteration,
     DesiredState: 'ready',
     Status: {},
-    hidden: { specVersion: service.hidden.specVersion, startAt: clock.now + delayMs },
+    hidden: {
+      specVersion: service.hidden.specVersion,
+      startAt: clock.now + delayMs,
+      hostPorts: hostPortsOf(service.Spec),
+    },
   };
   setState(world, task, 'pending');
   world.docker.tasks.push(task);
@@ -151,11 +156,18 @@ function schedule(world, task, service) {
   const { nodes, tasks } = world.docker;
   const on = ({ ID }) => tasks.filter((other) => other !== task && other.NodeID === ID && isWanted(other));
   const replicas = (node) => on(node).filter(({ ServiceID }) => ServiceID === service.ID).length;
+  // A task holds its reservations and host ports until it has ended, also while it is stopping.
+  const holders = ({ ID }) =>
+    tasks.filter(
+      (other) => other !== task && other.NodeID === ID && other.Status.State !== 'pending' && !hasEnded(other),
+    );
+  const hasPort = (node) =>
+    holders(node).some(({ hidden }) => hidden.hostPorts?.some((port) => task.hidden.hostPorts?.includes(port)));
   const reserved = (all) => all.reduce((sum, { Spec }) => sum + (Spec.Resources?.Reservations?.MemoryBytes ?? 0), 0);
   const [best] = nodes
     .filter((node) => acceptsTasks(node) && matches(node, task.Spec) && (task.NodeID ?? node.ID) === node.ID)
     .filter((node) => replicas(node) < (task.Spec.Placement?.MaxReplicas || Infinity))
-    .filter((node) => reserved([task, ...on(node)]) <= node.Description.Resources.MemoryBytes)
+    .filter((node) => !hasPort(node) && reserved([task, ...holders(node)]) <= node.Description.Resources.MemoryBytes)
     .map((node) => ({ node, load: replicas(node) * 100 + on(node).length + world.random.next() }))
     .toSorted((a, b) => a.load - b.load);
   if (best !== undefined) {
@@ -167,10 +179,11 @@ function schedule(world, task, service) {
     });
 }
 
-/** A container finishes its requests before it exits. */
-function isStillStopping(world, container) {
-  if (!world.isHarsh || container.isJob) return false;
-  container.stopsAt ??= clock.now + STOP_MS;
+/** A container finishes its requests before it exits. One with a grace period uses all of it. */
+function isStillStopping(world, container, { Spec }) {
+  const graceMs = Spec.ContainerSpec.StopGracePeriod / 1e6;
+  if ((!world.isHarsh && !graceMs) || container.isJob) return false;
+  container.stopsAt ??= clock.now + (graceMs || STOP_MS);
   world.wake();
   if (clock.now < container.stopsAt) return true;
   world.serveClients(1);
@@ -183,7 +196,7 @@ function advance(world, machine, task, service) {
   const exited = (ExitCode) => container && { ContainerStatus: { ContainerID: container.id, PID: 0, ExitCode } };
   const { State } = task.Status;
   if (!isWanted(task)) {
-    if (container?.state === 'running' && isStillStopping(world, container)) return;
+    if (container?.state === 'running' && isStillStopping(world, container, task)) return;
     if (container) container.state = 'exited';
     if (!hasEnded(task)) setState(world, task, 'shutdown', exited(0));
   } else if (State === 'assigned' && container?.state === 'running') {

@@ -109,3 +109,16 @@ test('an exit with 0 finishes a one-shot service, unless its health check may ha
   const at = watch([oneShot]);
   expect([at(0, tasks), at(20, tasks)]).toEqual(['waiting', 'failed and was not restarted']);
 });
+
+test.each([
+  ['its own old task', {}, 'waiting'],
+  ['an old task of another service', { ServiceID: 'db' }, 'waiting'],
+  ['a task on a node that is down', { NodeID: 'down' }, 'cannot be scheduled'],
+  ['an old task that start-first keeps running', { DesiredState: 'running' }, 'cannot be scheduled'],
+])('a task that is pending for 30 s beside %s', (_what, old, expected) => {
+  const pending = task('a', 'pending', { NodeID: '', error: 'no suitable node (host-mode port already in use)' });
+  const tasks = [pending, task('old', 'running', { image: 'old', DesiredState: 'shutdown', ...old })];
+  const at = watch([updated('updating')]);
+  expect([at(0, tasks), at(30, tasks)]).toEqual(['waiting', expected]);
+  expect([at(31, [pending]), at(46, [pending])]).toEqual([expected, 'cannot be scheduled']);
+});

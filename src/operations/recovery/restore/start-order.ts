@@ -5,6 +5,7 @@ import { isBeltError } from '../../../errors.ts';
 import { STACK_LABEL } from '../../../planning/docker/objects.ts';
 import { DEFINITION_LABEL, shortName } from '../../../planning/stacks/live.ts';
 import { type Dependency, dependenciesOf, servicesToHold } from '../../../planning/stacks/restore-order.ts';
+import { startPeriodMs } from '../../../planning/stacks/required-waits.ts';
 import { DeploymentWatch } from '../../../planning/stacks/verdict.ts';
 import type { Service, Workload } from '../../../planning/tasks/workload.ts';
 import { stoppedIn } from '../../../planning/volumes/stopped.ts';
@@ -94,7 +95,11 @@ async function awaitDependencies(
     changed: [],
     mayLabel: [...needs.keys()],
   });
-  const wait = { deadline: performance.now() + NEEDS_MS, title: name, needs };
+  const startMs = Math.max(
+    0,
+    ...before.services.map(({ Spec }) => (needs.has(shortName(Spec)) ? startPeriodMs(Spec) : 0)),
+  );
+  const wait = { deadline: performance.now() + NEEDS_MS + startMs, title: name, needs };
   // Several services wait at once, and share the restore's progress line.
   const quiet = ws.with({}, { listener: SILENT });
   const { problems } = await awaitStack(quiet, swarm, stack, watch, wait);
