@@ -11,8 +11,8 @@ export function labelsPage(): string {
   const others = reserved.filter((label) => !onNodes.includes(label)).map(({ key }) => `\`${key}\``);
   return [
     '# Labels\n',
-    '`belt deploy` warns of a `belt.` label that is unknown, reserved, misplaced or invalid. It refuses such a mistake in',
-    '`belt.disk`, `belt.backup.dump` and `belt.backup.load`, and invalid schedules and autoscaling labels.\n',
+    '`belt deploy` refuses a `belt.` label that is unknown, reserved, misplaced or invalid. A rollback or restore keeps',
+    'the labels that were deployed.\n',
     '## Labels that you set\n',
     'In a Compose file, the place "service" is `deploy.labels`, and "container" is `labels`. Without `belt deploy`, label',
     'the service instead of the container. A [deploy token](../guides/ci.md) can set all of these, except on nodes.\n',

@@ -13,7 +13,7 @@ import type { Workspace } from '../workspace/workspace.ts';
 import { backUpBeforeDeploy } from '../operations/backup/create/before-deploy.ts';
 
 interface ReleaseRequest {
-  /** The limit for the whole call. Default: `10m`, plus the waits for load balancers. */
+  /** The limit for the whole call. Default: `10m`, plus the waits that services and load balancers require. */
   readonly timeout?: string;
   /** How long every task must stay healthy. Default: `10s`. */
   readonly healthyFor?: string;
@@ -36,9 +36,11 @@ export interface DeployRequest extends ReleaseRequest {
   readonly build?: boolean;
   /** Whether to use `compose.override.yaml`. belt stores the choice with the stack. */
   readonly override?: boolean;
+  /** Required if a variable of the environment differs from the stored one, unless the listener chooses. */
+  readonly variables?: 'stored' | 'shell';
   /** Follow tags that have moved. */
   readonly pull?: boolean;
-  /** Deploy Compose's values where `docker stack deploy` has read the same file differently, or a container has others. */
+  /** Replace live values that came from a container, from `docker stack deploy`, or from a newer copy of a secret. */
   readonly acceptChanges?: boolean;
   /** Store the server's env files when taking over a Compose project. Default: the listener chooses. */
   readonly importEnv?: boolean;
@@ -105,6 +107,7 @@ const DEPLOY = {
   profiles: LIST,
   build: v.optional(v.boolean()),
   override: v.optional(v.boolean()),
+  variables: v.optional(v.picklist(['stored', 'shell'])),
   pull: FLAG,
   acceptChanges: FLAG,
   importEnv: v.optional(v.boolean()),
@@ -155,6 +158,7 @@ function runDeploy(ws: Workspace, request: Checked<typeof DEPLOY>): Promise<Depl
       ...optionsOf(rest),
       build,
       override,
+      variables: rest.variables,
       pull,
       acceptChanges,
       importEnv,

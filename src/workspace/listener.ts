@@ -217,7 +217,13 @@ export interface Question {
 
 /** A question that `--yes` does not answer. belt stores an answer that applies to later operations. */
 export interface Preference {
-  readonly code: 'override_file' | 'data_directory' | 'server_variables' | 'current_variables' | 'large_order';
+  readonly code:
+    | 'override_file'
+    | 'data_directory'
+    | 'server_variables'
+    | 'current_variables'
+    | 'stored_variables'
+    | 'large_order';
   readonly message: string;
   /** The recommended answer. */
   readonly default: boolean;

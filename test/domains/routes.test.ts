@@ -105,15 +105,13 @@ describe('the label', () => {
     ]);
   });
 
-  test.each([
-    [{ labels: { 'belt.domain': 'a.com:8080/tcp' } }, 'only the path /tcp'],
-    [{ labels, expose: ['3000', '9090'] }, 'belt.domain: a.com:3000'],
-    [{ labels: { 'belt.domain.redirect': 'www.a.com' } }, 'requires belt.domain'],
-  ])('warns of %j', (web, warning) =>
+  test.each([[{ labels, expose: ['3000', '9090'] }, 'belt.domain: a.com:3000']])('warns of %j', (web, warning) =>
     expect(convert({ web })).toMatchObject({ refusals: [], warnings: [expect.stringContaining(warning)] }),
   );
 
   test.each([
+    [{ web: { labels: { 'belt.domain': 'a.com:8080/tcp' } } }, /only the path \/tcp/],
+    [{ web: { labels: { 'belt.domain.redirect': 'www.a.com' } } }, /requires belt.domain/],
     [{ web: { labels: { ...labels, 'belt.domain.redirect': 'a.com' } } }, /redirects too/],
     [{ web: { labels: { ...labels, 'belt.domain.redirect': 'b.com=a.com/{{x}}' } } }, /is not a name/],
     [{ web: { labels: { ...labels, 'belt.domain.redirect': 'b.com, b.com=c.com' } } }, /two targets/],

@@ -57,7 +57,9 @@ export class ImportedProject {
 
   load() {
     const request = { name: 'shop', files: [], envFiles: [], profiles: [] };
-    return this.run((ws) => loadProject(ws, request, { storeOf: async () => this.store, asks: false }));
+    return this.run((ws) =>
+      loadProject(ws, request, { storeOf: async () => this.store, variables: 'shell', asks: false }),
+    );
   }
 
   /** What `docker compose config` makes of the files on the disk. */

@@ -45,7 +45,7 @@ const PROJECT = {
 const SETTINGS = 'TAG=2\nPORT=8080\nCOMPOSE_PROFILES=jobs\nDB_FILE=conf/db.env\n';
 
 const textOf = (...pieces) => fc.array(fc.constantFrom(...pieces), { maxLength: 3 }).map((all) => all.join(''));
-const PIECES = ['x', 'ü', '-#', '$$', '=:', '${A}', '$B/', '${C:-d}', '${D:+y}', '${A:-${B}}'];
+const PIECES = ['x', 'ü', '-#', '$$', '=:', '${A-}', '${B-}/', '${C:-d}', '${D:+y}', '${A:-${B-}}'];
 const statement = fc.record({
   name: fc.constantFrom(...NAMES),
   before: fc.constantFrom('', 'export ', '  ', "# it's $A\n\n"),
@@ -124,7 +124,7 @@ describe.skipIf(skipReason !== null)('imported env files', () => {
     const { loaded, sources } = await project.load();
     expect(loaded.project.services.web.environment).toEqual({ PW: 'dev', URL: 'pg://dev' });
     expect(sources).toContain("the shell's PW");
-    expect(project.messages.join('\n')).toMatch(/overrides the stored value of PW.*do not take TOKEN/s);
+    expect(project.messages.join('\n')).toMatch(/instead of the stored one for PW.*do not take TOKEN/s);
   });
 
   test('win over the local .env while the stack stores none', async () => {

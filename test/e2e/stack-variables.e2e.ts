@@ -6,7 +6,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 import { on } from '../../src/library/call.ts';
-import { readEnvFiles } from '../../src/operations/stacks/compose-probe.ts';
+import { readEnvFiles, readVariables } from '../../src/operations/stacks/compose-probe.ts';
 import { withImports } from '../../src/operations/stacks/edit-variables.ts';
 import { loadProject, projectName } from '../../src/operations/stacks/load-project.ts';
 import { buildStack } from '../../src/operations/stacks/stack-file.ts';
@@ -41,10 +41,13 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
     return on({ folder, env: { ...process.env, PWD: folder, ...env }, listener }, 'stack config', act);
   }
 
-  function load(values, { request = {}, answers = {}, override = undefined, ...place } = {}) {
+  function load(values, { request = {}, answers = {}, override = undefined, variables = undefined, ...place } = {}) {
     const store = editStore(EMPTY_STORE, { values: new Map(Object.entries(values)), answers });
     const compose = { name: undefined, files: [], envFiles: [], profiles: [], ...request };
-    return run((ws) => loadProject(ws, compose, { storeOf: async () => store, asks: true, override }), place);
+    return run(
+      (ws) => loadProject(ws, compose, { storeOf: async () => store, asks: true, override, variables }),
+      place,
+    );
   }
 
   const environmentOf = ({ loaded }, service = 'web') =>
@@ -127,26 +130,82 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
     expect(warnings).toEqual([expect.stringContaining("this computer's api/.env")]);
   });
 
-  test('finds its name without a .env, and lets --env-file and the shell win', async () => {
+  test('finds its name without a .env, and lets --env-file and a chosen shell win', async () => {
     const environment = { A: '${A:?}', B: '${B}', C: '${C}' };
     write('compose.yaml', { name: 'store', services: { web: { ...WEB, environment } } });
     write('more.env', 'B=file-$A\nC=file');
     expect(await run(projectName)).toBe('store');
 
-    const options = { request: { envFiles: ['more.env'] }, env: { C: 'shell' } };
+    const options = { request: { envFiles: ['more.env'] }, env: { C: 'shell' }, variables: 'shell' };
     const project = await load({ A: 'stored', B: 'stored', C: 'stored' }, options);
     expect(environmentOf(project)).toEqual({ A: 'stored', B: 'file-stored', C: 'shell' });
     await expect(load({ B: '1' })).rejects.toThrow(/required variable A.*stored variables/s);
   });
 
+  test('requires an answer if the shell differs from a stored variable', async () => {
+    const web = { image: 'web:${TAG}', environment: { PASSWORD: '${PASSWORD}' }, secrets: ['key'] };
+    write('compose.yaml', { services: { web }, secrets: { key: { environment: 'PASSWORD' } } });
+    const env = { PASSWORD: 'dev', TAG: '7' };
+    const valuesOf = async (options) => {
+      const { loaded } = await load({ PASSWORD: 'live' }, { env, ...options });
+      // A build calls Compose again, with the operator's own shell.
+      const again = await run((ws) => readVariables(ws, loaded.request, ['PASSWORD']), { env });
+      const { image, environment } = loaded.project.services.web;
+      return [image, environment.PASSWORD, loaded.variables.PASSWORD, again.PASSWORD].join();
+    };
+
+    await expect(valuesOf({})).rejects.toMatchObject({
+      code: 'usage',
+      message: expect.stringMatching(/for PASSWORD\./),
+    });
+    expect(await valuesOf({ variables: 'stored' })).toBe('web:7,live,live,live');
+    expect(await valuesOf({ choose: async (preference) => preference.default })).toBe('web:7,live,live,live');
+    expect(await valuesOf({ variables: 'shell' })).toBe('web:7,dev,dev,dev');
+    expect(environmentOf(await load({ PASSWORD: 'dev' }, { env }))).toEqual({ PASSWORD: 'dev' });
+  });
+
+  test("checks what the stored value selects, once it replaces the shell's", async () => {
+    write('compose.yaml', { services: { web: { image: 'web' } } });
+    write('live.yaml', { services: { web: { build: '${X}' } } });
+    const options = { env: { COMPOSE_FILE: 'compose.yaml', X: '.' }, variables: 'stored' };
+    await expect(load({ COMPOSE_FILE: 'live.yaml', X: '..' }, options)).rejects.toThrow(
+      /variable X in .* would select/,
+    );
+  });
+
+  test('refuses to replace a stored variable with an empty value', async () => {
+    write('compose.yaml', { services: { web: { image: 'web', command: '${GIT_DIR}' } } });
+    await expect(load({ GIT_DIR: '/repository' })).rejects.toThrow('does not interpolate GIT_DIR');
+  });
+
+  test.each([
+    ['latin1', '# Site\nA=Café', /\.env, line 2: the value of A is not valid UTF-8/],
+    ['utf8', '# Site\rA=1\r', /\.env ends its lines with CR/],
+    ['utf16le', '\ufeff# Site\nA=1', /\.env: it is not UTF-8/],
+    ['utf8', 'B=pa$word9\nA=$B', /^\.env, line 1: the value of B has a \$(?!.*word9)/s],
+  ])('refuses a local %s file that Compose would misread', async (encoding, text, message) => {
+    writeFileSync(path.join(folder, '.env'), text, encoding);
+    for (const web of [WEB, { image: 'web', command: '${A}' }]) {
+      write('compose.yaml', { services: { web } });
+      await expect(load({})).rejects.toThrow(message);
+    }
+  });
+
+  test('accepts a misread variable that the project does not use', async () => {
+    writeFileSync(path.join(folder, '.env'), '# Café\nA=1\nB=pa$word9\nC=Café', 'latin1');
+    write('compose.yaml', { services: { web: { image: 'web', environment: ['A'] } } });
+    expect(environmentOf(await load({}))).toEqual({ A: '1' });
+  });
+
   test('imports a file as Compose reads it', async () => {
     write('.env', 'OTHER=dev');
-    write('live.env', `# note\nexport A = 1 # note\nB="x\\ny $A"\nC='$A'\nD=pa$word\nE=\${OTHER:-none}\nF\n`);
+    write('live.env', `# note\nexport A = 1 # note\nB="x\\ny $A"\nC='$A'\nE=\${OTHER:-none}\nF\n`);
 
     const values = await run((ws) => readEnvFiles(ws, ['live.env'], new Map()));
-    expect(Object.fromEntries(values)).toEqual({ A: '1', B: 'x\ny 1', C: '$A', D: 'pa', E: 'none' });
-    expect(warnings.join()).toContain('single quotes');
-    expect(warnings.join()).not.toContain('word');
+    expect(Object.fromEntries(values)).toEqual({ A: '1', B: 'x\ny 1', C: '$A', E: 'none' });
+
+    write('live.env', 'D=pa$word');
+    await expect(run((ws) => readEnvFiles(ws, ['live.env'], new Map()))).rejects.toThrow('single quotes');
   });
 
   test.each([
@@ -201,6 +260,14 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
   test('refuses to import a value that is not UTF-8', async () => {
     const file = { path: '.env', title: 'old.env', text: 'PASSWORD=caf\ufffd', isRaw: false, follows: [], sources: [] };
     await expect(run((ws) => withImports(ws, EMPTY_STORE, [file]))).rejects.toThrow('not valid UTF-8');
+  });
+
+  test("refuses to import a value with a stray $, unless the server's containers already have it", async () => {
+    const file = { path: '.env', title: 'old.env', text: 'PASSWORD=pa$word', isRaw: false, follows: [], sources: [] };
+    await expect(run((ws) => withImports(ws, EMPTY_STORE, [file]))).rejects.toThrow('old.env, line 1');
+
+    const store = await run((ws) => withImports(ws, EMPTY_STORE, [{ ...file, isLive: true }]));
+    expect(store.variables).toMatchObject([{ name: 'PASSWORD', value: 'pa' }]);
   });
 
   test('warns if --env-file leaves a service reading .env', async () => {

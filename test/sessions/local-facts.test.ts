@@ -104,8 +104,12 @@ describe('facts', { timeout: 300_000 }, () => {
     expect((await run(site, `cluster update ${assignment}`)).stderr).toContain("Changed the cluster's trust-key");
     for (const folder of [site, bob]) expect(await keysFor(workspaceIn(folder))).toEqual([key]);
 
+    const keysOf = await trustedKeys(workspaceIn(bob));
+    expect(() => keysOf('other.example/team/web')).toThrow('Cannot verify image other.example/team/web');
+
     const events = [];
-    expect((await trustedKeys(workspaceIn(bob, {}, events)))('other.example/team/web')).toEqual([]);
+    const inRollback = await trustedKeys(workspaceIn(bob, {}, events), { isRollback: true });
+    expect(inRollback('other.example/team/web')).toEqual([]);
     expect(events).toMatchObject([{ message: expect.stringContaining('other.example/team/*') }]);
   });
 

@@ -20,6 +20,10 @@ const COMPOSE = {
     array: true,
   },
   'env-file': { ...text('File with variables (repeatable; default: stored variables, or .env)'), array: true },
+  variables: {
+    ...text('Value to use if a variable of the shell differs from the stored one (default: ask)'),
+    choices: ['stored', 'shell'] as const,
+  },
   override: {
     type: 'boolean',
     describe: 'Use compose.override.yaml, or not with --no-override (deploy stores the choice)',
@@ -85,7 +89,7 @@ export const deploy = defineCommand({
     backup: flag("Take a backup first, and stop unless it has the stack's data"),
     'keep-secrets': flag('Keep the deployed values of secrets instead of reading them'),
     'rerun-migrations': flag('Run unchanged migrations too, for example after a restore'),
-    'accept-changes': flag('Replace live values that came from the server or from docker stack deploy'),
+    'accept-changes': flag('Replace live values from the server, docker stack deploy or a newer secret file'),
     'import-env': {
       type: 'boolean',
       describe: "Store the server's env files when taking over a Compose project (default: ask)",
@@ -100,6 +104,7 @@ export const deploy = defineCommand({
         ...deployOptions(ctx, args),
         build: args.build,
         override: args.override,
+        variables: args.variables,
         dataDirs: args['data-dir'],
         configDirs: args['config-dir'],
         pull: args.pull,

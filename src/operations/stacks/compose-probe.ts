@@ -15,6 +15,8 @@ import {
   runCompose,
 } from './run-compose.ts';
 import { describeEnvError } from '../../planning/variables/env-errors.ts';
+import { misreadings, type Reading } from '../../planning/variables/misreadings.ts';
+import { readText } from './compose-sources.ts';
 import { dependentsOf, type EnvText } from '../../planning/variables/statements.ts';
 
 interface Probe {
@@ -76,7 +78,12 @@ export async function probeName(ws: WorkspaceView, request: ComposeRequest, temp
 }
 
 /** Reads env files. They may refer to the shell's variables and to `base`, but not to a `.env`. Throws `config`. */
-export async function readEnvFiles(ws: WorkspaceView, files: readonly string[], base: Values): Promise<Values> {
+export async function readEnvFiles(
+  ws: WorkspaceView,
+  files: readonly string[],
+  base: Values,
+  { isUsed }: Pick<Reading, 'isUsed'> = {},
+): Promise<Values> {
   if (files.length === 0) return new Map();
   const paths = files.map((file) => path.resolve(ws.ports.cwd, file));
   for (const file of paths)
@@ -87,17 +94,25 @@ export async function readEnvFiles(ws: WorkspaceView, files: readonly string[], 
   const { environment, stderr } = await probe(ws, request, {
     env_file: paths.map((file) => file.replaceAll('$', '$$$$')),
   });
-  warnOfUnset(ws, files.join(', '), stderr);
+  const reading = {
+    unset: unsetIn(stderr),
+    hasInvalidText: [...environment.values()].join().includes('\ufffd'),
+    isUsed,
+  };
+  refuseMisreadings(
+    paths.flatMap((file) => misreadings(path.relative(ws.ports.cwd, file), { text: readText(file) }, reading)),
+  );
   return environment;
 }
 
-/** The name of such a variable may be the rest of a password, so it is not repeated. */
-function warnOfUnset(ws: WorkspaceView, file: string, stderr: string): void {
-  if (/variable is not set/.test(stderr))
-    ws.tell(
-      'stack_warning',
-      `${file} has a $ that Compose reads as a variable that is not set. Put such a value in single quotes.`,
-    );
+/** The variables that Compose has replaced with an empty string. Its log escapes the quotes. */
+export const unsetIn = (stderr: string): string[] =>
+  [...stderr.matchAll(/"(\w+)\\?" variable is not set/g)].flatMap(([, name]) => name ?? []);
+
+/** Throws `config` unless there are none. */
+export function refuseMisreadings(problems: readonly string[]): void {
+  if (problems.length === 0) return;
+  throw new BeltError('config', [...new Set(problems)].join('\n'), { hint: 'Nothing was changed.' });
 }
 
 /** Text from the cluster must not read this computer's variables, so Docker only gets those that find its programs. */
@@ -123,7 +138,7 @@ export async function evaluateEnvText(
   ws: WorkspaceView,
   file: EnvText & { readonly path: string },
   base: Values,
-  { warns = false }: { readonly warns?: boolean } = {},
+  { onUnset }: { readonly onUnset?: 'warn' | 'refuse' } = {},
 ): Promise<Values> {
   const { text, isRaw } = file;
   const files = new Map([['/probe.env', { forCompose: text, text }]]);
@@ -138,7 +153,9 @@ export async function evaluateEnvText(
   const request = { files: [], envFiles: [], stored: { folder: path.sep, values: base, files } };
   const service = { env_file: [isRaw ? { path: 'probe.env', format: 'raw' } : 'probe.env'] };
   const { environment, stderr } = await probe(withoutShell(ws), request, service, { explain });
-  if (warns) warnOfUnset(ws, file.path, stderr);
+  const problems = misreadings(file.path, file, { unset: unsetIn(stderr), hasInvalidText: false });
+  if (onUnset === 'refuse') refuseMisreadings(problems);
+  if (onUnset === 'warn') for (const problem of problems) ws.tell('stack_warning', problem);
   return environment;
 }
 

@@ -2,10 +2,11 @@ import type { StackFile } from '../../planning/stacks/compose.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import type { ReleaseOptions } from './run-release.ts';
 import type { DirectoryOptions } from './server-paths.ts';
+import type { ShellChoice } from './shell-variables.ts';
 
 export interface DeployOptions
   extends Pick<ReleaseOptions, 'healthyMs' | 'rollback' | 'allowConflicts' | 'allowOutage' | 'onPlan'> {
-  /** The limit for the whole command, including a build and a rollback. Waits for load balancers extend the default. */
+  /** The limit for the whole command, including a build and a rollback. Required waits extend the default. */
   readonly timeoutMs: number | undefined;
 }
 
@@ -14,10 +15,12 @@ export interface ProjectOptions extends DirectoryOptions {
   readonly build: boolean | undefined;
   /** Whether to read an override file that the request does not name. */
   readonly override?: boolean | undefined;
+  /** Which value applies if the shell has another one than the stack stores. By default, belt asks. */
+  readonly variables?: ShellChoice | undefined;
   /** The project is one of belt's own, and not a checkout of the operator. */
   readonly isBuiltIn?: boolean;
   readonly pull?: boolean;
-  /** Deploy Compose's values where `docker stack deploy` has read the same file differently, or a container has others. */
+  /** Replace live values that came from a container, from `docker stack deploy`, or from a newer copy of a secret. */
   readonly acceptChanges?: boolean;
   /** Whether to store the env files of the Compose project that the stack replaces. By default, belt asks. */
   readonly importEnv?: boolean | undefined;

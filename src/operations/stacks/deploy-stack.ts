@@ -33,6 +33,7 @@ import { withinTimeout } from '../../workspace/deadline.ts';
 import type { DeployOptions, ProjectOptions } from './deploy-options.ts';
 import { buildProject } from './build-project.ts';
 import { describeRelease } from './describe-release.ts';
+import { refuseOutdatedSecrets } from './outdated-secrets.ts';
 import { type OpenProject, openProject } from './open-project.ts';
 
 /** Deploys a Compose project. Throws `config` before anything changes, and `failed` with the causes after a rollback. */
@@ -63,8 +64,11 @@ async function deployProject(unleased: Workspace, project: OpenProject, options:
   const built = await buildProject(unleased, project, options);
   await backUpFirst(unleased, project, options);
 
-  const check: ReleaseOptions['check'] = (planned) =>
-    options.isBuiltIn ? undefined : checkVariables(unleased, project.source, planned, options);
+  const check: ReleaseOptions['check'] = (planned) => {
+    if (options.isBuiltIn) return;
+    checkVariables(unleased, project.source, planned, options);
+    refuseOutdatedSecrets(project.source, planned, options);
+  };
   return runRelease(unleased, { ...options, stack: project.stack, check }, (ws, swarm) =>
     describeRelease(ws, swarm, built, options),
   );

@@ -30,6 +30,8 @@ export interface EnvImport extends Omit<StoredFile, 'inherited'> {
   readonly title: string;
   /** The values on this computer that the text can refer to. */
   readonly outside?: Values;
+  /** The application already runs with the file as Compose reads it, so that reading is the right one. */
+  readonly isLive?: boolean;
 }
 
 export function checkVariable(name: string, value: string | null): void {
@@ -132,7 +134,7 @@ async function withImport(ws: WorkspaceView, before: StackStore, added: EnvImpor
   // The file is read by itself, so that an error has its line number.
   const kept = [...valuesOf(before, added.path)].filter(([name]) => !own.has(name));
   const values = await evaluateEnvText(ws, { ...added, path: added.title }, new Map([...kept, ...base]), {
-    warns: true,
+    onUnset: added.isLive ? 'warn' : 'refuse',
   });
   for (const [name, value] of values) {
     checkVariable(name, value);

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { BeltError, cmd, isBeltError } from '../../errors.ts';
 import { decodeUserText, readUserText } from '../../files/user-text.ts';
 import { LIMITS } from '../../input/limits.ts';
-import { referencesIn, statementsOf } from '../../planning/variables/statements.ts';
+import { assignedIn, referencesIn, statementsOf } from '../../planning/variables/statements.ts';
 import { DOT_ENV, type StackStore, storedPaths } from '../../planning/variables/store.ts';
 import { isDotEnv, usageOf, usesOfFile, type VariableUsage } from '../../planning/variables/usage.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -77,7 +77,8 @@ async function importInto(
   for (const file of files) {
     const visible = referencesIn(file).length === 0 ? [] : [...file.follows, DOT_ENV];
     const local = visible.filter((one) => !stored.includes(one)).map((one) => path.resolve(folder, one));
-    const values = await readEnvFiles(ws, local.filter(existsSync), new Map());
+    const isUsed = (name: string): boolean => referencesIn(file).includes(name) && !assignedIn(file).includes(name);
+    const values = await readEnvFiles(ws, local.filter(existsSync), new Map(), { isUsed });
     complete.push({ ...file, outside: new Map([...values, ...wholeShell(ws)]) });
   }
   return withImports(ws, store, complete);

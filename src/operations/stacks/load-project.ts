@@ -29,6 +29,8 @@ import {
 import { type ComposeRequest, projectFolder } from './run-compose.ts';
 import { refuseUnsafeValues, storedComposeFiles } from './stored-paths.ts';
 import { warnOfBuiltCopies } from './exposed-imports.ts';
+import { refuseMisreadFiles } from './misread-files.ts';
+import { askShellChoice, hideShellVariables, type ShellChoice, shellConflicts } from './shell-variables.ts';
 import { type ProjectVariables, projectVariables, shellValues, wholeShell } from './project-variables.ts';
 
 export interface LoadOptions {
@@ -36,7 +38,9 @@ export interface LoadOptions {
   readonly storeOf: (stack: string) => Promise<StackStore | null>;
   /** `--override` or `--no-override`. */
   readonly override?: boolean | undefined;
-  /** Whether belt may ask about an override file. */
+  /** `--variables`. */
+  readonly variables?: ShellChoice | undefined;
+  /** Whether belt may ask about an override file, and about the shell's variables. */
   readonly asks: boolean;
   /** Returns the store with further variables, which the caller stores later. */
   readonly complete?: (project: WrittenProject) => Promise<StackStore>;
@@ -212,27 +216,55 @@ async function readWithStored(
   throw isBeltError(checkout.local) && !lacksVariable(usage, stored.values) ? loaded : withStoredHint(stack, loaded);
 }
 
+interface SettledShell {
+  /** The workspace without the `hidden` variables. */
+  readonly ws: WorkspaceView;
+  readonly chosen: ChosenFiles;
+  readonly hidden: readonly string[];
+}
+
+/** Hides the shell's variables that must not replace stored ones. Throws `usage` if nobody has decided. */
+async function settleShell(current: SettledShell, checkout: Checkout, options: LoadOptions): Promise<SettledShell> {
+  const names = shellConflicts(current.ws, current.chosen);
+  if (names.length === 0) return current;
+
+  const variables = options.variables ?? (await askShellChoice(current.ws, names, options));
+  const winner =
+    variables === 'shell' ? "the shell's value instead of the stored one" : "the stored value instead of the shell's";
+  current.ws.tell('stack_note', `Using ${winner} for ${names.join(', ')}`);
+  if (variables === 'shell') return current;
+
+  // A stored COMPOSE_FILE can select other files, which read further variables.
+  const ws = hideShellVariables(current.ws, names);
+  const { store, answers } = current.chosen;
+  const chosen = await chooseFiles(ws, checkout, store, { ...answers, asks: options.asks });
+  return settleShell({ ws, chosen, hidden: [...current.hidden, ...names] }, checkout, { ...options, variables });
+}
+
 /** Throws `config` if Compose rejects the project, or if a stored value selects something outside it. */
 export async function loadProject(
-  ws: WorkspaceView,
+  outer: WorkspaceView,
   compose: ComposeRequest,
   options: LoadOptions,
 ): Promise<StackProject> {
-  const checkout = await readCheckout(ws, compose);
+  const checkout = await readCheckout(outer, compose);
   const stored = await options.storeOf(checkout.stack);
   // An unreachable cluster may have the answer. The deployment then only checks the other files, and fails.
   const override = options.override ?? (options.asks && stored === null ? false : undefined);
-  const first = await chooseFiles(ws, checkout, stored ?? EMPTY_STORE, { override, asks: options.asks });
+  const first = await chooseFiles(outer, checkout, stored ?? EMPTY_STORE, { override, asks: options.asks });
 
   const store = (stored && (await options.complete?.(first))) ?? first.store;
-  const chosen =
-    store === first.store ? first : await chooseFiles(ws, checkout, store, { ...first.answers, asks: false });
+  const completed =
+    store === first.store ? first : await chooseFiles(outer, checkout, store, { ...first.answers, asks: false });
+  const { ws, chosen, hidden } = await settleShell({ ws: outer, chosen: completed, hidden: [] }, checkout, options);
 
-  const variables = hasValues(store) ? await projectVariables(ws, chosen.stack, chosen) : null;
+  const variables = hasValues(store) ? { ...(await projectVariables(ws, chosen.stack, chosen)), hidden } : null;
   const loaded = await (variables === null
     ? readWithLocal(ws, checkout, chosen)
     : readWithStored(ws, checkout, chosen, variables));
   const { answers, usage, given } = chosen;
+  refuseMisreadFiles(ws, loaded, usage);
+
   const sources = sourcesOf(ws, checkout.request, chosen, variables);
   return { loaded, store, readRevision: first.store.revision, variables, answers, usage, given, sources };
 }

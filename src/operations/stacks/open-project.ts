@@ -88,7 +88,9 @@ async function readProject(
   };
 
   const complete: LoadOptions['complete'] = (project) => withServerVariables(ws, project, options);
-  const loading = loadProject(ws, compose, { storeOf, complete, override: options.override, asks: true });
+  // belt passes the settings of its own projects as variables.
+  const variables = options.isBuiltIn ? 'shell' : options.variables;
+  const loading = loadProject(ws, compose, { storeOf, complete, override: options.override, variables, asks: true });
   const [source, found] = await Promise.all([loading, cluster]);
   return { source, nodes: isBeltError(found) ? found : found[0] };
 }

@@ -18,7 +18,6 @@ import {
   withRepairs,
 } from '../../planning/stacks/release-changes.ts';
 import { isHeldBack } from '../../planning/stacks/rollout.ts';
-import { revertedSecrets } from '../../planning/stacks/secrets.ts';
 import { orderWarning, withSafeOrder } from '../../planning/stacks/update-order.ts';
 import type { Takeover } from '../../planning/servers/takeover.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -149,16 +148,11 @@ function warnOfOrders(ws: Workspace, { file, live }: ReleaseFacts, rendered: Ren
   }
 }
 
-/** A value that returns to that of an earlier release suggests an outdated checkout. */
+/** An image that returns to that of an earlier release suggests an outdated checkout. */
 function warnOfOutdatedCopies(ws: Workspace, facts: ReleaseFacts, written: readonly string[]): void {
-  const { file, live, releases, isRollback } = facts;
+  const { live, isRollback } = facts;
   if (isRollback) return;
 
-  for (const { key, release } of revertedSecrets(file, { services: live, releases }))
-    ws.tell(
-      'stack_warning',
-      `Secret ${key} returns to its value of release ${release}. If this computer's copy is outdated, deploy with --keep-secrets.`,
-    );
   for (const { Spec } of live) {
     const release = written.includes(shortName(Spec)) ? earlierImageRelease(facts, Spec) : null;
     if (release !== null)

@@ -24,6 +24,8 @@ export interface StoredVariables {
   readonly folder: string;
   /** What Compose interpolates, instead of `.env` and `--env-file`. */
   readonly values: Values;
+  /** The shell's variables that Compose must not see, because it would prefer them to `values`. */
+  readonly hidden?: readonly string[];
   /** The replaced files by absolute path, with the text for Compose, and the text for a mount, secret or config. */
   readonly files?: ReadonlyMap<string, { readonly forCompose: string; readonly text: string }>;
 }

@@ -85,6 +85,14 @@ function borrowedValues(ws: WorkspaceView, { store, usage, folder }: Inputs, loc
   return new Map(borrowed);
 }
 
+/** Compose never gets these from a file of belt's, and would use an empty value. */
+function withheldRefusals(ws: WorkspaceView, { usage }: Inputs, { values }: ProjectVariables): string[] {
+  return [...values.keys()]
+    .filter((name) => usage.mentioned.has(name) && controlsTools(name) && name !== 'COMPOSE_PROJECT_NAME')
+    .filter((name) => ws.ports.env[name] === undefined)
+    .map((name) => `belt does not interpolate ${name}, which can select a program or a daemon. Use another name.`);
+}
+
 function refusalsOf({ usage }: Inputs, { files, values }: ProjectVariables): string[] {
   const selecting = usage.references.flatMap(({ template }) => variablesIn(template));
   return [...new Set(files.values())].flatMap(({ path: file, values: own, uses, forCompose }) => {
@@ -116,20 +124,19 @@ function warnOfDifferences(
   };
 
   warn(
-    [...fromStore.keys()].filter((name) => shell.has(name) && shell.get(name) !== fromStore.get(name)),
-    (list) => `Your shell overrides the stored value of ${list}. To deploy the stored value, unset it in the shell.`,
-  );
-  warn(
     store.files
       .flatMap(referencesIn)
-      .filter((name) => !shell.has(name) && ![undefined, known.get(name)].includes(ws.ports.env[name])),
+      .filter(
+        (name) =>
+          !shell.has(name) && !allValues(store).has(name) && ![undefined, known.get(name)].includes(ws.ports.env[name]),
+      ),
     (list) => `Unlike an env file, the stored variables do not take ${list} from your shell`,
   );
   warn(
-    [...values.keys()].filter(
-      (name) => usage.mentioned.has(name) && controlsTools(name) && !shell.has(name) && name !== 'COMPOSE_PROJECT_NAME',
-    ),
-    (list) => `belt does not interpolate ${list}, which can select a program or a daemon. Set it in your shell.`,
+    [...allValues(store)]
+      .filter(([name, value]) => !shell.has(name) && !controlsTools(name) && (ws.ports.env[name] ?? value) !== value)
+      .map(([name]) => name),
+    (list) => `The stored value of ${list} applies, because the Compose files do not read it from your shell`,
   );
   warn(
     [...local.keys()].filter((name) => usage.mentioned.has(name) && !fromStore.has(name) && !shell.has(name)),
@@ -149,7 +156,8 @@ export async function projectVariables(ws: WorkspaceView, stack: string, inputs:
 
   const localFile = path.join(folder, DOT_ENV);
   const readsLocal = dotEnv === undefined && given.size === 0 && existsSync(localFile);
-  const local = await readEnvFiles(ws, readsLocal ? [localFile] : [], new Map());
+  const isUsed = (name: string): boolean => isInterpolated(usage, name) && !allValues(store).has(name);
+  const local = await readEnvFiles(ws, readsLocal ? [localFile] : [], new Map(), { isUsed });
   const fromStore =
     dotEnv === undefined ? borrowedValues(ws, inputs, local) : await valuesWith(ws, store, dotEnv, overrides);
   const values = new Map([...local, ...fromStore, ...given]);
@@ -172,7 +180,7 @@ export async function projectVariables(ws: WorkspaceView, stack: string, inputs:
   for (const name of storedPaths(store).filter(isNamed)) await replace(name, [path.resolve(folder, name)], new Map());
 
   const variables = { folder, values, files, fromStore, local };
-  const reasons = refusalsOf(inputs, variables);
+  const reasons = [...refusalsOf(inputs, variables), ...withheldRefusals(ws, inputs, variables)];
   if (reasons.length > 0)
     throw new BeltError('config', `Cannot deploy stack ${stack}:${reasons.map((one) => `\n  ${one}`).join('')}`, {
       hint: 'Change the setting in the Compose file.',

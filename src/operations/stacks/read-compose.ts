@@ -15,7 +15,7 @@ import { COMPOSE_FILES } from '../../state/find-home.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { DockerRun } from '../engines/run-docker.ts';
 import { screenLocalFiles } from '../keys/stack-files.ts';
-import { readVariables } from './compose-probe.ts';
+import { readVariables, unsetIn } from './compose-probe.ts';
 import {
   type ComposeRequest,
   composeError,
@@ -34,6 +34,8 @@ export interface LoadedProject
   readonly warnings: readonly string[];
   /** The variables that the Compose files use, and that Compose has replaced with an empty string. */
   readonly unset: readonly string[];
+  /** Also those that only env files use. Such a name may be a part of a password. */
+  readonly allUnset: readonly string[];
 }
 
 /** It is part of the names of services and release records. */
@@ -166,6 +168,7 @@ export async function readCompose(ws: WorkspaceView, given: ComposeRequest): Pro
     folder,
     warnings,
     unset,
+    allUnset: unsetIn(run.stderr),
     read: (root) => readWithStored(ws, request, root),
     isLocal: (source) => !absolute.has(source) || (folder !== '/' && `${source}/`.startsWith(`${folder}/`)),
     variables,
@@ -197,8 +200,7 @@ async function composeWarnings(
   { stderr }: DockerRun,
 ): Promise<Pick<LoadedProject, 'warnings' | 'unset'>> {
   const lines = messagesIn(stderr).filter((line) => !/`version` is obsolete/.test(line));
-  const unsetIn = (line: string): string | undefined => /"(\w+)" variable is not set/.exec(line)?.[1];
-  if (!lines.some(unsetIn)) return { warnings: lines, unset: [] };
+  if (unsetIn(stderr).length === 0) return { warnings: lines, unset: [] };
 
   const files = (await composeFiles(ws, request)).map((file) => path.resolve(ws.ports.cwd, file));
   const texts = files
@@ -208,13 +210,13 @@ async function composeWarnings(
     [request.stdin ?? '', ...texts].some((text) => new RegExp(`\\$\\{?${name}\\b`).test(text));
 
   const warningOf = (line: string): string => {
-    const name = unsetIn(line);
+    const [name] = unsetIn(line);
     if (name === undefined) return line;
     if (!isMentioned(name))
       return 'An env file or included file has a $ that Compose reads as a variable that is not set. In an env file, put such a value in single quotes. docker compose config names the variable.';
     return request.stored === undefined ? line : `${line} The stack uses its stored variables instead of .env.`;
   };
-  const unset = lines.flatMap((line) => unsetIn(line) ?? []).filter(isMentioned);
+  const unset = unsetIn(stderr).filter(isMentioned);
   return { warnings: [...new Set(lines.map(warningOf))], unset: [...new Set(unset)] };
 }
 

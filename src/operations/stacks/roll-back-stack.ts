@@ -110,7 +110,7 @@ async function verifyImages(
   stack: string,
   services: StackFile['services'],
 ): Promise<void> {
-  const keysOf = await trustedKeys(ws);
+  const keysOf = await trustedKeys(ws, { isRollback: true });
   const running = (await readLiveServices(swarm, stack)).map(({ Spec }) => Spec.TaskTemplate.ContainerSpec.Image);
   const images = Object.values(services).map((service) => extensionOf(service).resolved?.reference ?? '');
   for (const image of new Set(images))

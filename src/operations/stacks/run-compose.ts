@@ -47,8 +47,9 @@ export async function runCompose(
   // Without `await`, the overrides would be removed before Compose reads them.
   if (mirror === null) return await run(ports.env);
 
+  const shell = Object.entries(ports.env).filter(([variable]) => !stored?.hidden?.includes(variable));
   // `${PWD}/.env` must find the stored variables too.
-  const { code, stdout, stderr } = await run({ ...ports.env, PWD: path.join(mirror.root, ports.cwd) });
+  const { code, stdout, stderr } = await run({ ...Object.fromEntries(shell), PWD: path.join(mirror.root, ports.cwd) });
   return { code, stdout: stdout.replaceAll(mirror.root, ''), stderr: stderr.replaceAll(mirror.root, '') };
 }
 
@@ -102,7 +103,7 @@ function envFileError(stderr: string, stored: StoredVariables | undefined): Belt
     file || 'an env file',
     stored?.files?.get(file)?.forCompose ?? readText(file),
   );
-  return message === null ? null : new BeltError('config', message, { hint: 'Correct that line.' });
+  return message === null ? null : new BeltError('config', message, { hint: 'Correct the file.' });
 }
 
 export async function composeError(

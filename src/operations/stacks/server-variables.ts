@@ -112,7 +112,11 @@ export async function withServerVariables(
   const titles = files.map(({ title }) => title).join(', ');
   if (files.length === 0 || !(importEnv ?? (await askImport(ws, stack, titles)))) return store;
 
-  const imported = await withImports(ws, store, files);
+  const imported = await withImports(
+    ws,
+    store,
+    files.map((file) => ({ ...file, isLive: true })),
+  );
   checkStoreSize(stack, imported);
   ws.tell('stack_note', `The deployment stores the variables of ${titles}`);
   return imported;

@@ -17,8 +17,14 @@ import { requireUsablePatterns } from '../../config/trust-patterns.ts';
 
 const VERIFY_MS = 120_000;
 
-/** Returns a function that lists the keys of which one must have signed an image. Empty if no rule covers the image. */
-export async function trustedKeys(ws: WorkspaceView): Promise<(image: string) => string[]> {
+/**
+ * Returns a function that lists the keys of which one must have signed an image. Empty if no rule covers the image. It
+ * throws `config` if a rule nearly does, except in a rollback, whose images have been deployed before.
+ */
+export async function trustedKeys(
+  ws: WorkspaceView,
+  { isRollback = false }: { readonly isRollback?: boolean } = {},
+): Promise<(image: string) => string[]> {
   await confirmGuard(ws, 'trust');
   const { top, facts: layer } = await ws.settings();
   const { facts } = readFactsCache(ws);
@@ -37,7 +43,7 @@ export async function trustedKeys(ws: WorkspaceView): Promise<(image: string) =>
       return covering(binding).map(({ key }) => keyFile(ws, key, facts[KEY_FILE + key]?.value));
 
     const keys = covering(rules).map(({ key }) => keyFile(ws, key, shared?.[KEY_FILE + key]?.value));
-    if (keys.length === 0 && !warned.has(image)) warnOfNearRule(ws, [...binding, ...rules], image);
+    if (keys.length === 0 && !warned.has(image)) checkNearRule(ws, [...binding, ...rules], image, { isRollback });
     warned.add(image);
     return keys;
   };
@@ -53,13 +59,19 @@ function keyFile(ws: WorkspaceView, name: string, shared: unknown): string {
   return file;
 }
 
-function warnOfNearRule(ws: WorkspaceView, rules: TrustRules, image: string): void {
+function checkNearRule(
+  ws: WorkspaceView,
+  rules: TrustRules,
+  image: string,
+  { isRollback }: { readonly isRollback: boolean },
+): void {
   const near = rules.find(({ images }) => matchesImage(`${images}/*`, image));
-  if (near !== undefined)
-    ws.tell(
-      'stack_warning',
-      `Image ${image} is not verified, because the trust rule for ${near.images} does not cover the repositories below it. Change the pattern to ${near.images}/*.`,
-    );
+  if (near === undefined) return;
+
+  const message = `Cannot verify image ${image}, because the trust rule for ${near.images} does not cover the repositories below it`;
+  const hint = `Change the pattern to ${near.images}/*, or add a rule for ${repositoryOf(image)}.`;
+  if (!isRollback) throw new BeltError('config', `${message}. Nothing was changed.`, { hint });
+  ws.tell('stack_warning', `${message}. ${hint}`);
 }
 
 /** Throws `refused` unless one of the keys has signed the reference's digest, and `config` without cosign. */

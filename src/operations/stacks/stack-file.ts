@@ -11,7 +11,7 @@ import { pinServices } from '../../planning/stacks/pins.ts';
 import type { StackStore } from '../../planning/variables/store.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { loadProject, withStoredHint } from './load-project.ts';
+import { type LoadOptions, loadProject, withStoredHint } from './load-project.ts';
 import type { LoadedProject } from './read-compose.ts';
 import type { ComposeRequest } from './run-compose.ts';
 import { readStore } from '../../swarm/stacks/variables.ts';
@@ -83,8 +83,9 @@ export async function stackConfig(
   {
     trust = false,
     override,
+    variables,
     ...directories
-  }: DirectoryOptions & { readonly trust?: boolean; readonly override?: boolean | undefined } = {},
+  }: DirectoryOptions & Pick<LoadOptions, 'override' | 'variables'> & { readonly trust?: boolean } = {},
 ): Promise<Pick<BuiltStack, 'file' | 'warnings'>> {
   const storeOf = async (stack: string): Promise<StackStore | null> => {
     if (!ws.cluster().exists) return null;
@@ -95,7 +96,7 @@ export async function stackConfig(
     ws.tell('stack_warning', `Using the local .env, because any stored variables cannot be read: ${found.message}`);
     return null;
   };
-  const { loaded } = await loadProject(ws, request, { storeOf, override, asks: false });
+  const { loaded } = await loadProject(ws, request, { storeOf, override, variables, asks: false });
   const claims = secretCommands(loaded).map(({ claim }) => claim);
   if (trust) await approve(ws, claims);
 

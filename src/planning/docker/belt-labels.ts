@@ -188,12 +188,6 @@ export function replacedLabel(
   return unknown === undefined || known === undefined ? null : { unknown: unknown.slice(0, 80), known };
 }
 
-/** Whether a label, or the one that it is a typo of, puts data on a disk or makes its backup consistent. */
-export function protectsData(key: string): boolean {
-  const meant = beltLabel(key) === undefined && /^belt\./i.test(key) ? closest(key.slice(0, 80), USER_KEYS) : key;
-  return /^belt\.(disk|backup\.(dump|load))$/.test(meant ?? '');
-}
-
 /** Why a label that a user wrote does not work as intended. Null if it does, or if it is not belt's. */
 export function labelProblem(place: LabelPlace, key: string, value: string): string | null {
   if (!/^belt\./i.test(key)) return null;
@@ -202,12 +196,12 @@ export function labelProblem(place: LabelPlace, key: string, value: string): str
   if (label === undefined) {
     const shown = key.slice(0, 80);
     const suggestion = closest(shown, USER_KEYS);
-    return `Ignoring the unknown label ${shown}.${suggestion === null ? '' : ` Did you mean ${suggestion}?`}`;
+    return `Cannot apply the unknown label ${shown}.${suggestion === null ? '' : ` Did you mean ${suggestion}?`}`;
   }
 
   if (label.setBy !== 'user') return `the label ${key} is reserved for belt. Remove it.`;
   if (!label.places.includes(place))
-    return `Ignoring the label ${key} here. Move it to ${label.places.map((one) => LABEL_PLACES[one]).join(' or ')}.`;
+    return `Cannot apply the label ${key} here. Move it to ${label.places.map((one) => LABEL_PLACES[one]).join(' or ')}.`;
   return label.pattern?.test(value) === false
     ? `the label ${key} has an invalid value. Expected ${label.syntax}.`
     : null;

@@ -1,52 +1,71 @@
-/** Checks the `belt.` labels of a Compose project. A mistake that leaves data unprotected is refused. Pure. */
-import { beltLabel, type LabelPlace, labelProblem, protectsData } from '../docker/belt-labels.ts';
+/** Checks the `belt.` labels of a Compose project. A label that belt would not apply is refused. Pure. */
+import { beltLabel, type LabelPlace, labelProblem } from '../docker/belt-labels.ts';
 import type { ComposeProject, ComposeService, Findings } from './compose.ts';
 import { isDisposable, skipsBackup } from '../volumes/model.ts';
 import { LOAD_LABEL } from '../volumes/consistency.ts';
 
 type Labels = Readonly<Record<string, string>>;
 
-interface LabelProblem {
-  readonly text: string;
-  readonly isRefused: boolean;
+/** Other programs may use the prefix `belt_` or `belt-`, so such a label only counts if the rest is belt's. */
+function separatorProblem(key: string): string | null {
+  const dotted = key.toLowerCase().replaceAll(/[_-]/g, '.');
+  if (!/^belt[_-]/i.test(key)) return null;
+
+  const suggestion = [dotted, `belt.${key.slice('belt.'.length)}`].find((one) => beltLabel(one)?.setBy === 'user');
+  return suggestion === undefined ? null : `Cannot apply the unknown label ${key}. Did you mean ${suggestion}?`;
 }
 
-const problemsOf = (place: LabelPlace, labels: Labels | null | undefined): LabelProblem[] =>
-  Object.entries(labels ?? {}).flatMap(([key, value]) => {
-    const text = labelProblem(place, key, value);
-    if (text === null) return [];
-    return protectsData(key)
-      ? { text: text.replace(/^Ignoring/, 'Cannot apply'), isRefused: true }
-      : { text, isRefused: false };
-  });
+const problemsOf = (place: LabelPlace, labels: Labels | null | undefined): string[] =>
+  Object.entries(labels ?? {}).flatMap(
+    ([key, value]) => labelProblem(place, key, value) ?? separatorProblem(key) ?? [],
+  );
 
-function serviceProblems({ labels, deploy }: ComposeService): LabelProblem[] {
+/** Swarm never gets the labels under a mount's `volume`. */
+const mountProblems = ({ volumes }: ComposeService): string[] =>
+  volumes.flatMap(({ target, volume }) =>
+    Object.keys(volume?.['labels'] ?? {})
+      .filter((key) => /^belt\./i.test(key) || separatorProblem(key) !== null)
+      .map(
+        (key) => `Cannot apply the label ${key} on the mount at ${target}. Move it to the top-level volume's labels.`,
+      ),
+  );
+
+function serviceProblems(service: ComposeService): string[] {
+  const { labels, deploy } = service;
   const onlyOnContainer = Object.entries(labels).filter(([key, value]) => deploy.labels[key] !== value);
   const conflicts = onlyOnContainer
     .filter(([key]) => beltLabel(key) !== undefined && Object.hasOwn(deploy.labels, key))
     .map(([key]) => `${key} has different values in labels and deploy.labels. Remove one.`);
-  const all = { ...labels, ...deploy.labels };
-  if ('belt.backup.dump' in all && (skipsBackup(all) || isDisposable(all)))
-    conflicts.push('it has belt.backup.dump, but another label turns off its backups. Remove one.');
-  else if ('belt.backup.dump' in all && all['belt.backup.pause'] === 'false' && !(LOAD_LABEL in all))
-    conflicts.push(`only its dump is consistent, so a restore leaves it stopped. Add the label ${LOAD_LABEL}.`);
 
   return [
     ...problemsOf('service', deploy.labels),
     ...problemsOf('container', Object.fromEntries(onlyOnContainer)),
-    ...conflicts.map((text) => ({ text, isRefused: false })),
+    ...mountProblems(service),
+    ...conflicts,
   ];
 }
 
-export function checkLabels(project: ComposeProject, { warnings, refusals }: Findings): void {
-  const report = (subject: string, problems: readonly LabelProblem[]): void => {
-    for (const { text, isRefused } of problems) (isRefused ? refusals : warnings).push(`${subject}: ${text}`);
-  };
+/** A consequence of labels that belt applies as they are written. */
+function backupWarning({ labels, deploy }: ComposeService): string | null {
+  const all = { ...labels, ...deploy.labels };
+  if (!('belt.backup.dump' in all)) return null;
+  if (skipsBackup(all) || isDisposable(all))
+    return 'it has belt.backup.dump, but another label turns off its backups. Remove one.';
+  if (all['belt.backup.pause'] !== 'false' || LOAD_LABEL in all) return null;
+  return `only its dump is consistent, so a restore leaves it stopped. Add the label ${LOAD_LABEL}.`;
+}
 
-  for (const [name, service] of Object.entries(project.services)) report(`Service ${name}`, serviceProblems(service));
+export function checkLabels(project: ComposeProject, { warnings, refusals }: Findings): void {
+  for (const [name, service] of Object.entries(project.services)) {
+    for (const problem of serviceProblems(service)) refusals.push(`Service ${name}: ${problem}`);
+
+    const warning = backupWarning(service);
+    if (warning !== null) warnings.push(`Service ${name}: ${warning}`);
+  }
+
   for (const kind of ['volume', 'network', 'secret', 'config'] as const)
     for (const [name, resource] of Object.entries(project[`${kind}s`]))
-      report(`The ${kind} ${name}`, problemsOf(kind, resource?.labels));
+      for (const problem of problemsOf(kind, resource?.labels)) refusals.push(`The ${kind} ${name}: ${problem}`);
 }
 
 /** Backups read a service's labels, while Compose puts `labels` only on its containers. */

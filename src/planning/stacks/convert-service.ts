@@ -28,6 +28,8 @@ const CONDITIONS: Readonly<Record<string, Need>> = {
 };
 /** The options of `tmpfs` that are converted, or that Docker sets anyway. */
 const TMPFS_OPTION = /^(size=\d+[kmg]?|mode=[0-7]+|r[ow]|noexec|nosuid|nodev|)$/i;
+/** The options that only lift a restriction, or concern access times. Any other one may be a limit. */
+const DROPPED_TMPFS_OPTION = /^(exec|suid|dev|[ug]id=0+|(no|rel|strict|nodir)?atime|defaults)$/;
 const ANY_ADDRESS = ['', '0.0.0.0', '::'];
 
 const tmpfsOptions = (entry: string): string[] => entry.split(':')[1]?.split(',') ?? [];
@@ -58,7 +60,12 @@ function refuseValues(name: string, service: ComposeService, { refusals }: Findi
   }
   if (isEmptyList(service['entrypoint']) && !hasCommand(service))
     refusals.push(`Service ${name} has an empty entrypoint, but Swarm would run the image's. Add a command.`);
-  for (const setting of confinementOf(service).refused)
+
+  const { refused } = confinementOf(service);
+  const tmpfs = service.tmpfs
+    .filter((entry) => tmpfsOptions(entry).some((one) => !TMPFS_OPTION.test(one) && !DROPPED_TMPFS_OPTION.test(one)))
+    .map((entry) => `tmpfs: ${entry}`);
+  for (const setting of new Set([...refused, ...tmpfs]))
     refusals.push(`Service ${name} has ${setting}, which Swarm cannot apply. Remove it to deploy without it.`);
 }
 
@@ -140,7 +147,7 @@ function roleOf(project: ComposeProject, name: string, service: ComposeService, 
   );
   if (scheduleOf(service) === undefined) return isAwaited ? 'migration' : null;
   if (isCronjob(service.deploy.labels)) {
-    findings.warnings.push(`Service ${name}: belt ignores ${SCHEDULE_LABEL}, because swarm-cronjob runs the service`);
+    findings.refusals.push(`Service ${name} has ${SCHEDULE_LABEL}, but swarm-cronjob runs it. Remove one schedule.`);
     return null;
   }
   const { mode = '', replicas = service['scale'] ?? 1 } = service.deploy;
@@ -159,7 +166,7 @@ function roleOf(project: ComposeProject, name: string, service: ComposeService, 
   return 'scheduled';
 }
 
-function convertDeploy(name: string, service: ComposeService, role: Role, { warnings }: Findings): Deploy {
+function convertDeploy(name: string, service: ComposeService, role: Role, { warnings, refusals }: Findings): Deploy {
   const { update_config: update, rollback_config: rollback, ...others } = service.deploy;
   const isJob = role === 'scheduled' || (others.mode?.endsWith('-job') ?? role !== null);
   if (isJob && (update ?? rollback) != null)
@@ -171,7 +178,7 @@ function convertDeploy(name: string, service: ComposeService, role: Role, { warn
   const labels = { ...backupLabels(service.labels), ...others.labels };
   for (const key of Object.keys(labels))
     if (isJob && !Object.hasOwn(others.labels, key))
-      warnings.push(`Service ${name}: belt ignores ${key} in the labels of a job. Move it to deploy.labels.`);
+      refusals.push(`Service ${name}: Cannot apply ${key} in the labels of a job. Move it to deploy.labels.`);
 
   const deploy: Deploy = isJob ? others : { ...service.deploy, labels };
   const [restart = '', attempts] = String(service['restart'] ?? '').split(':');

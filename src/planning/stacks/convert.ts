@@ -29,6 +29,8 @@ import { mergeFindings } from './merge-findings.ts';
 /** Swarm's limits. */
 export const CONTENT_BYTES_MAX = { config: 1000 * 1024 - 1, secret: 500 * 1024 - 1 } as const;
 const NAME_MAX = { service: 63, object: 64 } as const;
+/** An unknown key here may decide what is mounted, or who can read it. */
+const MOUNT_KEY = /^(services\.)?(volumes|secrets|configs)\./;
 export const MTU_OPTION = 'com.docker.network.driver.mtu';
 
 /** The MTU of an overlay network in the mesh, if the servers' own network has the usual 1500 bytes. */
@@ -114,6 +116,7 @@ class Conversion {
         this.#findings.refusals.push(
           `Swarm does not accept the service name ${project.name}_${name}. Use up to ${NAME_MAX.service} letters, digits, "-" and "_".`,
         );
+      this.#refuseRelabeling(name, service.volumes);
       const converted = this.#withFiles(name, convertService(project, name, service, this.#findings));
       const owner = owners.get(name);
       return owner === undefined ? converted : extended({ ...converted, volumes: [] }, { owner });
@@ -143,9 +146,26 @@ class Conversion {
     const { warnings, refusals } = this.#findings;
     if (ignored.length + more.length > 0)
       warnings.push(`${subject}: Swarm ignores ${[...ignored, ...more].join(', ')}`);
-    if (unknown.length > 0) warnings.push(`${subject}: belt does not know ${unknown.join(', ')}, and ignores it`);
+
+    const mounting = unknown.filter((key) => MOUNT_KEY.test(`${section}.${key}`));
+    const others = unknown.filter((key) => !mounting.includes(key));
+    if (others.length > 0) warnings.push(`${subject}: belt does not know ${others.join(', ')}, and ignores it`);
+    for (const key of mounting) refusals.push(`${subject} has ${key}, which belt does not know. Remove it.`);
+
     for (const key of refused) refusals.push(`${subject} has ${key}. ${settingAt(`${section}.${key}`)?.note}`);
     return value;
+  }
+
+  /** Docker itself gives a volume or config the shared SELinux label, which `z` asks for. */
+  #refuseRelabeling(name: string, mounts: readonly Mount[]): void {
+    for (const { type, source = '', target, bind } of mounts) {
+      const option = bind?.['selinux'];
+      const isOnNode = type === 'bind' && !this.#options.isLocal(unescaped(source));
+      if (option === 'Z' || (option === 'z' && isOnNode))
+        this.#findings.refusals.push(
+          `Service ${name} mounts ${target} with :${option}, but Swarm cannot set SELinux labels. Remove the option. On a node with SELinux, label the path with chcon.`,
+        );
+    }
   }
 
   #volume(key: string, volume: Resource): Record<string, unknown> {
@@ -267,7 +287,15 @@ class Conversion {
       return;
     }
     const isCommand = declared.driver === 'exec';
-    this.#screen(`${kind}s`, `The ${kind} ${key}`, declared, declared.driver && !isCommand ? ['driver'] : []);
+    this.#screen(`${kind}s`, `The ${kind} ${key}`, declared);
+    if (!isCommand && (declared.driver || Object.keys(declared.driver_opts ?? {}).length > 0)) {
+      const setting = declared.driver ? `the driver ${declared.driver}` : 'driver_opts without a driver';
+      this.#findings.refusals.push(
+        `The ${kind} ${key} has ${setting}, but belt only supports driver: exec. For a plugin, create the ${kind} with Docker, and declare it external.`,
+      );
+      return;
+    }
+
     const content = isCommand ? (this.#options.outputs?.get(key) ?? Uint8Array.of(0)) : this.#contentOf(declared);
     if (typeof content !== 'string' && new TextDecoder().decode(content).includes('ENC[AES256_GCM,data:'))
       this.#findings.warnings.push(

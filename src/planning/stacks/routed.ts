@@ -72,22 +72,16 @@ function obstacles(service: StackService): string[] {
   return Object.entries(found).flatMap(([why, applies]) => (applies ? why : []));
 }
 
-/** Why a valid label probably does not mean what its author has intended. */
-function doubtsAbout(label: string, service: ComposeService | undefined): string[] {
+/** A warning if the service gets port 80 only because it declares several others. */
+function portDoubt(label: string, service: ComposeService | undefined): string | null {
   const { domains } = parseDomains(label, 0);
   const ports = declaredPorts(service);
-  const doubts = domains
-    .filter(({ path }) => /^\/(tcp|udp)$/i.test(path))
-    .map(({ host, path }) => `routes only the path ${path} of ${host}. ${DOMAIN_LABEL} takes no protocol`);
-
   const [first] = domains;
-  if (first !== undefined && domains.every(({ port }) => port === 0) && ports.length > 1 && !ports.includes(80)) {
-    const suggestion = formatDomains([{ ...first, port: ports[0] ?? 80 }]);
-    doubts.push(
-      `gets requests on port 80, but declares ${ports.join(', ')}. To change the port, write ${DOMAIN_LABEL}: ${suggestion}`,
-    );
-  }
-  return doubts;
+  if (first === undefined || domains.some(({ port }) => port !== 0) || ports.length < 2 || ports.includes(80))
+    return null;
+
+  const suggestion = formatDomains([{ ...first, port: ports[0] ?? 80 }]);
+  return `gets requests on port 80, but declares ${ports.join(', ')}. To change the port, write ${DOMAIN_LABEL}: ${suggestion}`;
 }
 
 interface Routing {
@@ -133,7 +127,7 @@ export function withDomains(file: StackFile, project: ComposeProject, { refusals
     const label = given[DOMAIN_LABEL];
     if (label === undefined) {
       for (const key of OPTION_LABELS.filter((one) => one in given))
-        warnings.push(`Service ${name}: Ignoring the label ${key}, which requires ${DOMAIN_LABEL}.`);
+        refusals.push(`Service ${name}: Cannot apply the label ${key}, which requires ${DOMAIN_LABEL}.`);
       return service;
     }
 
@@ -142,7 +136,10 @@ export function withDomains(file: StackFile, project: ComposeProject, { refusals
 
     const routing = parseRouting(given, defaultPort(project.services[name]));
     for (const problem of routing.problems) refusals.push(`Service ${name} has an invalid ${problem}.`);
-    for (const doubt of doubtsAbout(label, project.services[name])) warnings.push(`Service ${name} ${doubt}`);
+    const doubt = portDoubt(label, project.services[name]);
+    if (doubt !== null) warnings.push(`Service ${name} ${doubt}`);
+    for (const { host, path } of routing.domains.filter((domain) => /^\/(tcp|udp)$/i.test(domain.path)))
+      refusals.push(`Service ${name} would get only the path ${path} of ${host}. ${DOMAIN_LABEL} takes no protocol.`);
     for (const why of obstacles(service)) refusals.push(`Service ${name} has ${DOMAIN_LABEL}, but ${why}.`);
 
     for (const domain of routing.domains) {

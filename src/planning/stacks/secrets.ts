@@ -45,7 +45,7 @@ export function withKeptSecrets(project: ComposeProject, kept: ReadonlyMap<strin
   return { ...project, secrets };
 }
 
-/** The secrets of `file` that would return to a value that a later release has replaced. */
+/** The secrets of `file` that would return to a value that a newer one has replaced. */
 export function revertedSecrets(
   file: Pick<StackFile, 'secrets'>,
   history: SecretHistory,
@@ -55,6 +55,11 @@ export function revertedSecrets(
   return Object.entries(file.secrets).flatMap(([key, { name }]) => {
     const current = deployed.at(-1)?.file.secrets[key]?.['name'];
     if (current === undefined || current === name || mounted.has(name)) return [];
+
+    // After a rollback, the live value is the older one.
+    const ageOf = (one: unknown): number =>
+      deployed.findIndex((release) => release.file.secrets[key]?.['name'] === one);
+    if (ageOf(current) < ageOf(name)) return [];
 
     const earlier = deployed.findLast((release) => release.file.secrets[key]?.['name'] === name);
     return earlier === undefined ? [] : { key, release: earlier.number };

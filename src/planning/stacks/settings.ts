@@ -5,7 +5,7 @@
  * - `converted`: passed in another form.
  * - `extra`: stack files lack the key, so belt sets it in the service's specification (specification.ts).
  * - `local`: matters only on the operator's computer, or has no effect under Compose either.
- * - `ignored`: dropped with a warning, as is every key that the table lacks. Never a key that protects or mounts something.
+ * - `ignored`: dropped with a warning, as is an unknown key outside a mount. Never a key that protects or mounts something.
  * - `refused`: stops the deployment.
  */
 export type Treatment = 'kept' | 'converted' | 'extra' | 'local' | 'ignored' | 'refused';
@@ -88,7 +88,7 @@ const SERVICES: readonly Row[] = [
   [
     'tmpfs shm_size',
     'converted',
-    '`tmpfs` mounts. A size in percent, and an owner other than root, are refused. Other options than `size`, `mode`, `ro` and the defaults warn.',
+    '`tmpfs` mounts. `size`, `mode` and `ro` apply. `exec`, `suid`, `dev` and access times warn. Other options, and a size in percent, are refused.',
   ],
   ['volumes.type', 'converted', '`image` and `npipe` are refused.'],
   [
@@ -105,7 +105,13 @@ const SERVICES: readonly Row[] = [
     'Swarm creates no path. The plan refuses a missing one, and prints the command that creates it.',
   ],
   ['volumes.bind.recursive', 'converted', 'Any value but `enabled` is refused.'],
-  [below('volumes', 'bind.selinux volume.labels image'), 'ignored'],
+  [
+    'volumes.bind.selinux',
+    'converted',
+    'Swarm cannot relabel a path. `Z` is refused, and so is `z` on a path of the node. Volumes and configs are shared anyway.',
+  ],
+  ['volumes.image', 'ignored'],
+  ['volumes.volume.labels', 'ignored', 'A `belt.` label on a mount is refused.'],
   [
     'volumes_from',
     'converted',
@@ -189,7 +195,10 @@ export const SETTING_ROWS = {
   networks: NETWORKS,
   volumes: [['name external driver driver_opts labels', 'kept']],
   configs: OBJECTS,
-  secrets: [...OBJECTS, ['driver driver_opts', 'converted', '`exec` runs `driver_opts.command`. Other drivers warn.']],
+  secrets: [
+    ...OBJECTS,
+    ['driver driver_opts', 'converted', '`exec` runs `driver_opts.command`. Other drivers are refused.'],
+  ],
 } as const satisfies Record<string, readonly Row[]>;
 export type Section = keyof typeof SETTING_ROWS;
 

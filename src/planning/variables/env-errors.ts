@@ -37,6 +37,7 @@ const CAUSES: readonly Cause[] = [
 export function describeEnvError(stderr: string, file: string, text: string): string | null {
   const cause = CAUSES.find(({ reported }) => reported.test(stderr));
   if (cause === undefined) return null;
+  if (text.includes('\0')) return `Failed to read ${file}: it is not UTF-8, but probably UTF-16. Save it as UTF-8`;
 
   // Compose reports no line for a template, and the file's last line for a quote.
   const statement = statementsOf({ text }).find(cause.isIn);

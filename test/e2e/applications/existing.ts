@@ -54,6 +54,11 @@ export function existing(cluster) {
       /old_db .*1\/1.*\n.*1\/1 completed.*\n.*3\/3/.test(await cluster.inside('mg0', 'docker stack services old')),
     );
     tasks = await allTasks();
+    const misread = await exits(cluster, 2, DEPLOY);
+    expect(misread).toMatch(/db\.env, line 1: the value of DB_PASSWORD/);
+    expect(misread).not.toContain('word1');
+
+    cluster.write('old/db.env', 'DB_PASSWORD=pa$$word1\nGREETING="hi"\n');
     const output = await exits(cluster, 5, DEPLOY);
     expect(output).toMatch(
       /db: environment.DB_PASSWORD, db: environment.GREETING\n.*web: restart\n.*--accept-changes/s,

@@ -5,12 +5,15 @@ import { expect, test } from 'vitest';
 import { BELT } from '../../program.ts';
 
 export function project(site) {
-  test('warns of an outdated secret, and deploys without the file', async () => {
+  test('refuses an outdated secret, and deploys without the file', async () => {
     const { user } = site;
     site.write('password', 'second');
     expect(await user.belt('deploy --healthy-for 1s')).toContain(`${site.addresses.vps1}:8080/tcp`);
     site.write('password', 'first');
-    expect((await user.tried('deploy --dry-run')).stderr).toMatch(/password returns.*release 1.*--keep-secrets/s);
+    expect(await user.tried('deploy --yes')).toMatchObject({
+      code: 5,
+      stderr: expect.stringMatching(/password would return.*release 1.*--keep-secrets/s),
+    });
 
     rmSync(site.file('password'));
     expect(await user.tried('deploy')).toMatchObject({ code: 2, stderr: expect.stringContaining('--keep-secrets') });

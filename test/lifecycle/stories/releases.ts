@@ -121,7 +121,7 @@ export const RELEASE_STORIES = {
   'a mistyped label does not remove a route, and a plan names each URL': [
     setUp(edit('web', { domain: 'shop.example.test' }), edit('db'), DEPLOY),
     edit('web', { domain: undefined, labels: { 'belt.domains': 'shop.example.test' } }),
-    refused(DEPLOY, 2, 'would lose belt.domain'),
+    refused(DEPLOY, 2, 'Did you mean belt.domain'),
     edit('web', { labels: undefined }),
     edit('db', { domain: 'shop.example.test:81' }),
     ok(DEPLOY, 'https://shop.example.test moves to db:81', '2 services running, but 1 URL has a problem'),

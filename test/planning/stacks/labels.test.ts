@@ -14,17 +14,16 @@ test.each([
   [{ labels: { 'belt.hold': '1' } }, {}, 'reserved'],
   [{ labels: { 'belt.backup.dump': 'a' }, deploy: { labels: { 'belt.backup.dump': 'b' } } }, {}, 'different values'],
   [{ labels: { 'belt.backup.dump': 'a' }, deploy: { mode: 'replicated-job' } }, {}, 'labels of a job'],
-  [{}, { networks: { back: { labels: { 'belt.data': 'disposable' } } } }, 'The network back: Ignoring'],
-])('deploys %j %j with a warning', (service, top, warning) => {
-  expect(convert(service, top)).toMatchObject({ refusals: [], warnings: [expect.stringContaining(warning)] });
-});
-
-test.each([
+  [{}, { networks: { back: { labels: { 'belt.data': 'disposable' } } } }, 'The network back: Cannot apply'],
+  [{ deploy: { labels: { 'belt.shedule': '@daily' } } }, {}, 'Did you mean belt.schedule?'],
+  [{ labels: { belt_backup_dump: 'a', 'belt-size': 'L' } }, {}, 'Did you mean belt.backup.dump?'],
+  [{ deploy: { labels: { 'belt.schedule': '@daily', 'swarm.cronjob.enable': 'true' } } }, {}, 'Remove one schedule'],
+  [{ volumes: [{ type: 'volume', target: '/d', volume: { labels: { 'belt.disk': '20gb' } } }] }, {}, 'mount at /d'],
   [{ labels: { 'belt.backup.dumb': 'a' } }, {}, 'Did you mean belt.backup.dump?'],
   [{}, { volumes: { db: { labels: { 'belt.backup.dump': 'a' } } } }, 'The volume db: Cannot apply'],
   [{ labels: { 'belt.disk': '20gb' } }, {}, 'Move it to a volume'],
   [{}, { volumes: { db: { labels: { 'belt.disc': '20gb' } } } }, 'Did you mean belt.disk?'],
-])('refuses %j %j, which would leave data unprotected', (service, top, refusal) => {
+])('refuses %j %j, which belt would not apply', (service, top, refusal) => {
   expect(convert(service, top).refusals).toEqual([expect.stringContaining(refusal)]);
 });
 

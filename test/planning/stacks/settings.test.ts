@@ -19,15 +19,35 @@ test.each([
   ['future', { future: 0 }],
   ['deploy.update_config.future', { deploy: { update_config: { future: false } } }],
   ['ports.future', { ports: [{ target: 80, future: 1 }] }],
-  ['volumes.volume.future', { volumes: [{ type: 'volume', target: '/d', volume: { future: 1 } }] }],
   ['depends_on.future', { depends_on: { db: { future: 1 } } }],
   ['ipam.config.future', {}, { networks: { default: { ipam: { config: [{ future: 1 }] } } } }],
-  ['future', {}, { volumes: { data: { future: 1 } } }],
   ['future', {}, { future: {} }],
 ])('the unknown key %s warns, and does not reach Docker', (key, service, top = {}) => {
   const { file, warnings } = convert(service, top);
   expect(warnings).toEqual([expect.stringContaining(`does not know ${key}`)]);
   expect(JSON.stringify(file)).not.toContain('future');
+});
+
+const relabeled = (source, selinux) => ({ volumes: [{ type: 'bind', source, target: '/d', bind: { selinux } }] });
+const secret = (settings) => [
+  { secrets: [{ source: 'key' }] },
+  { secrets: { key: { file: '/project/a', ...settings } } },
+];
+
+test.each([
+  ['volumes.volume.future', { volumes: [{ type: 'volume', target: '/d', volume: { future: 1 } }] }],
+  ['future', {}, { volumes: { data: { future: 1 } } }],
+  [':Z', relabeled('/project/a', 'Z')],
+  [':z', relabeled('/srv/data', 'z')],
+  ['nr_inodes', { tmpfs: ['/tmp:nr_inodes=1k'] }],
+  ['the driver vault', ...secret({ driver: 'vault' })],
+  ['driver_opts without a driver', ...secret({ driver_opts: { command: 'pass show key' } })],
+])('refuses to mount something without %s', (cause, service, top = {}) => {
+  expect(convert(service, top, { '/project/a': 'dev' }).refusals).toEqual([expect.stringContaining(cause)]);
+});
+
+test('a project file with :z becomes a config, which has that label anyway', () => {
+  expect(convert(relabeled('/project/a', 'z'), {}, { '/project/a': 'text' }).refusals).toEqual([]);
 });
 
 test('converted settings and defaults do not warn', () => {
