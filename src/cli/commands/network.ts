@@ -5,6 +5,7 @@ import { migrateNetwork } from '../../operations/upgrade/migrate-network.ts';
 import { rotateKeys } from '../../operations/upgrade/rotate-keys.ts';
 import { inspectNetwork } from '../../operations/network/inspect-network.ts';
 import { checkFlows, hasPassed } from '../../operations/network/check-flows.ts';
+import { reportUnprotectedServers } from '../../operations/declaration/report-settings.ts';
 import { requireCluster } from '../../workspace/require-cluster.ts';
 import { planCluster } from '../../workspace/network/network-plan.ts';
 import { defineCommand } from '../command.ts';
@@ -52,6 +53,7 @@ export const apply = defineCommand({
     await propose(ctx, steps);
     const { rules, moved, untold } = await applyNetwork(ctx);
     const servers = await repairHostRules(ctx);
+    await reportUnprotectedServers(ctx);
     const changes = describeRuleChanges(rules);
     if (servers.length > 0)
       changes.push(`${compressNames(servers)}: updated the nodes that may reach Docker's swarm ports`);

@@ -59,3 +59,9 @@ export function reportUnusedSettings(ws: WorkspaceView, settings: Settings): voi
   for (const notice of [...unusedKeyNotices(keys, cluster), ...ownServerNotices(cluster)])
     ws.tell('setting_without_effect', notice);
 }
+
+/** For a command that applies the firewall rules. */
+export async function reportUnprotectedServers(ws: WorkspaceView): Promise<void> {
+  for (const notice of ownServerNotices(clusterWith(ws, await ws.settings())))
+    ws.tell('setting_without_effect', notice);
+}
