@@ -15,7 +15,7 @@ const FILES = [
   { file: 'delayed-reboot', sshUser: 'core' },
   { file: 'strict-sshd', sshUser: 'audit' },
   { file: 'own-keys', sshUser: 'ops' },
-  { file: 'image-user', cloud: 'ec2', owner: 'ubuntu' },
+  { file: 'image-user', cloud: 'ec2', owner: 'admin' },
 ];
 
 const REFUSED = [
@@ -109,6 +109,7 @@ describe.skipIf(skipReason !== null)('machines that boot with a cloud-config', {
 
       site.write('cloud-init.yaml', FAILING);
       session.setup.destroy('mg0');
+      await session.lab.settled();
       const { code, stderr } = await session.tryBelt('recover --from safe --allow-data-loss --yes');
       expect(code).toBe(3);
       expect(await site.dockerNodes()).toEqual(['mg0 Ready Drain']);
