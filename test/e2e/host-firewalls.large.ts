@@ -90,4 +90,28 @@ describe.skipIf(skipReason !== null).each([
     for (const name of names) expect(await readOwnRules(name), name).toBe(ownRules[name]);
     expect(await session.belt(`bootstrap --dry-run ${names.join(' ')}`)).toContain('nothing to do');
   });
+
+  if (manager !== 'iptables') return;
+
+  test('a recovery joins a worker drained while its overlay traffic is blocked', SLOW, async () => {
+    const [worker] = workers;
+    const availability = () => inside(session, manager, `docker node inspect -f {{.Spec.Availability}} ${worker}`);
+    await inside(session, manager, 'iptables -I INPUT -p udp --dport 4789 -j DROP');
+    await sh('docker', ['rm', '-fv', session.container(worker)]);
+    await until(`${worker} is down`, 120_000, async () =>
+      (await session.nodes()).some(({ name, status }) => name === worker && status === 'down'),
+    );
+
+    const { code, stderr } = await session.tried('recover --yes');
+    console.log(stderr);
+    expect(code).toBe(3);
+    expect(stderr).toContain(`${worker} cannot reach ${manager} on 4789/udp`);
+    expect(stderr).toContain(`next: belt swarm activate ${worker}`);
+    expect(await availability()).toBe('drain');
+
+    await session.belt(/\(next: belt (.*); Open /.exec(stderr)[1]);
+    await loadWebImage(session, [worker]);
+    await session.belt('recover --yes');
+    await expectServing(session, addresses);
+  });
 });
