@@ -101,7 +101,7 @@ describe.skipIf(skipReason !== null)('machines that boot with a cloud-config', {
     }));
 
   test('join drained in a recovery after a failed command', () =>
-    withFirstBootSite({}, async (site) => {
+    withFirstBootSite({ cloud: 'ec2' }, async (site) => {
       const { session } = site;
       site.declare('#cloud-config\n', { workers: 0 });
       await session.belt('apply --yes');
@@ -127,7 +127,7 @@ describe.skipIf(skipReason !== null)('machines that boot with a cloud-config', {
         .replace(/power_state.*/, `  - echo ${hidden.toString('base64')} | base64 -d | sh`);
       site.declare(text, { workers: 0 });
 
-      for (let run = 0; run < 5; run += 1)
+      for (let run = 0; run < 3; run += 1)
         expect((await site.session.tryBelt('apply --yes')).stderr).toMatch(/rejected the SSH key.*cloud_init/s);
       expect((await site.console('mg0', 'fail2ban-client get sshd banned')).stdout).toBe('[]\n');
     }));

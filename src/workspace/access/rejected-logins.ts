@@ -1,6 +1,7 @@
 /**
  * Keeps belt's logins from getting the operator banned by a tool that `cloud_init` installs, such as fail2ban. Such tools
- * count rejected logins over ten minutes, and common settings ban at the third. The count spans all commands of this user.
+ * count failures over ten minutes, and common settings ban at the third. sshd logs a refused root login twice, so belt
+ * repeats no rejected login in that time, in any command of this user.
  */
 import { hash } from 'node:crypto';
 import { appendFileSync, readFileSync, rmSync } from 'node:fs';
@@ -14,7 +15,6 @@ import { privateKeyOf, type SshConnection, type SshConnectOptions } from '../../
 import { historyFile } from '../../ssh/dial.ts';
 
 const WINDOW_MS = 600_000;
-const REJECTIONS_MAX = 2;
 
 export interface Rejection {
   readonly at: number;
@@ -24,9 +24,8 @@ export interface Rejection {
 
 /** When the login may be tried again, or null for now. One that was never rejected may be the remedy. Pure. */
 export function blockedUntil(rejections: readonly Rejection[], login: string, now: number): number | null {
-  const recent = rejections.filter(({ at }) => at <= now && now - at < WINDOW_MS);
-  if (recent.length < REJECTIONS_MAX || !recent.some((one) => one.login === login)) return null;
-  return (recent.at(-REJECTIONS_MAX)?.at ?? now) + WINDOW_MS;
+  const last = rejections.findLast((one) => one.login === login && one.at <= now);
+  return last !== undefined && now < last.at + WINDOW_MS ? last.at + WINDOW_MS : null;
 }
 
 /** Like the history of connections, the count is only a hint, so a temporary directory that is unusable stops no login. */

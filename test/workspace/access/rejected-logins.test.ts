@@ -27,9 +27,9 @@ async function tryLogins(cloudConfig, users) {
   return { seen, errors };
 }
 
-test('stops repeating a rejected login before fail2ban would ban, but tries another user', async () => {
+test('repeats no rejected login beside fail2ban, but tries another user', async () => {
   const { seen, errors } = await tryLogins('packages: [fail2ban]', ['root', 'root', 'root', 'root', 'ops']);
-  expect(seen).toEqual(['root', 'root', 'ops']);
+  expect(seen).toEqual(['root', 'ops']);
   for (const error of errors)
     expect(error).toMatchObject({ code: 'ssh_auth', retryable: false, message: expect.stringContaining('mine.yaml') });
 });
@@ -40,8 +40,8 @@ test('keeps waiting for the key of a machine that cannot ban', async () => {
   expect(errors.at(-1).retryable).toBe(true);
 });
 
-test('tries again when the older rejection has expired', () => {
-  const rejections = [1_000, 5_000].map((at) => ({ at, login: 'root' }));
+test('tries again when the rejection has expired', () => {
+  const rejections = [{ at: 1_000, login: 'root' }];
   expect(blockedUntil(rejections, 'root', 6_000)).toBe(601_000);
   expect(blockedUntil(rejections, 'root', 601_000)).toBeNull();
 });
