@@ -95,7 +95,7 @@ export function failureOf(thrown: unknown, signal?: AbortSignal): BeltError {
       ? new BeltError('driver_unavailable', 'Failed to reach Azure: timed out', {
           hint: otherProxy(process.env),
         })
-      : new BeltError('interrupted', 'Interrupted during a request to Azure');
+      : new BeltError('interrupted', 'Interrupted during a request to Azure', { cause: signal?.reason });
   const login = loginFailure(failure);
   if (login !== null) return login;
   return answerOf(failure);

@@ -111,7 +111,7 @@ export function failureOf(thrown: unknown, region?: string): Failure {
     return {
       effect: 'unknown',
       ec2Code: '',
-      error: new BeltError('interrupted', 'Interrupted during a request to EC2'),
+      error: new BeltError('interrupted', 'Interrupted during a request to EC2', { cause: thrown }),
     };
   if (failure.name === 'CredentialsProviderError') {
     const hint = askFor('AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY');

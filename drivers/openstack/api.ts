@@ -198,7 +198,9 @@ export class OpenStackRegion {
     const call = { method, url, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
     return this.ports.send(call, signal).catch((error: unknown) => {
       if (signal.aborted)
-        throw new BeltError('interrupted', `Interrupted during a request to ${SERVICES[service].name}`);
+        throw new BeltError('interrupted', `Interrupted during a request to ${SERVICES[service].name}`, {
+          cause: signal.reason,
+        });
       throw error instanceof NoAnswer ? noResponseError(SERVICES[service].name, error) : error;
     });
   }

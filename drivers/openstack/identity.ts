@@ -100,7 +100,8 @@ export class Session {
       body: JSON.stringify({ auth }),
     };
     const response = await this.#ports.send(call, signal).catch((error: unknown) => {
-      if (signal.aborted) throw new BeltError('interrupted', 'Interrupted during a request to Keystone');
+      if (signal.aborted)
+        throw new BeltError('interrupted', 'Interrupted during a request to Keystone', { cause: signal.reason });
       throw error instanceof NoAnswer ? noResponseError('Keystone', error) : error;
     });
     if (response.status === 404 && /token/i.test(messageIn(response.body) ?? '')) throw tokenExpired();

@@ -111,7 +111,7 @@ export async function* createMachines(
   const order = new Order(client, request, signal);
   const attempts = new Attempts({ pace });
   for (let isFirst = request.resumed !== true; order.pending.size > 0; isFirst = false) {
-    if (signal.aborted) throw new BeltError('interrupted', 'Interrupted');
+    if (signal.aborted) throw new BeltError('interrupted', 'Interrupted', { cause: signal.reason });
     if (!isFirst) await pace.sleep(description.listLagSeconds * 1000, signal);
     yield* await order.lookUp().catch((error: unknown) => Promise.reject(order.stoppedBy ?? error));
     yield* order.takeRefused();

@@ -49,6 +49,9 @@ export function within(ms: number, signal: AbortSignal): AbortSignal {
   return limited;
 }
 
+/** Whether a time limit has aborted `signal`, and not the user. */
+export const hasTimedOut = (signal: AbortSignal | undefined): boolean => signal?.reason?.name === 'TimeoutError';
+
 /** Resolves after `ms`, or at once when `signal` fires. */
 export function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {

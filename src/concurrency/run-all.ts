@@ -30,7 +30,11 @@ export async function runAll<T, R>(
   const runOne = async (item: T): Promise<Outcome<R>> => {
     const name = options.nameOf(item);
     if (options.signal.aborted)
-      return { name, ok: false, error: new BeltError('interrupted', 'Interrupted before starting') };
+      return {
+        name,
+        ok: false,
+        error: new BeltError('interrupted', 'Interrupted before starting', { cause: options.signal.reason }),
+      };
     try {
       return { name, ok: true, value: await act(item, options.signal) };
     } catch (error) {

@@ -2,7 +2,7 @@
 import { Readable, type Writable } from 'node:stream';
 import type { Client as Ssh2Client, ClientChannel, ExecOptions as Ssh2ExecOptions } from 'ssh2';
 import { waitingFor } from '../concurrency/trace.ts';
-import { untilAborted } from '../concurrency/clock.ts';
+import { hasTimedOut, untilAborted } from '../concurrency/clock.ts';
 import { asBeltError, BeltError } from '../errors.ts';
 
 /** The terminal a command believes to stand on. Sizes in characters. */
@@ -238,8 +238,11 @@ function closeOn(signal: AbortSignal, stream: SshStream): void {
   stream.exit.finally(() => signal.removeEventListener('abort', close)).catch(() => {});
 }
 
-function reasonOf({ reason }: AbortSignal, machine: string): BeltError {
+function reasonOf(signal: AbortSignal, machine: string): BeltError {
+  const { reason } = signal;
   if (reason instanceof BeltError) return reason;
+  if (hasTimedOut(signal))
+    return new BeltError('timeout', `A command on ${machine} did not finish: ${reason.message}`, { machine });
   return new BeltError('interrupted', `Interrupted while running a command on ${machine}`, { machine });
 }
 

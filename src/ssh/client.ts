@@ -129,7 +129,7 @@ export async function logIn(options: SshConnectOptions): Promise<Login> {
   } catch (error) {
     socket?.on('error', () => {}).destroy();
     if (isBeltError(error)) throw error;
-    throw connectError(error, {
+    throw connectError(options.signal?.aborted ? options.signal.reason : error, {
       machine,
       host: options.host,
       port: options.port,

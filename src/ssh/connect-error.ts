@@ -62,7 +62,8 @@ export function systemReason(error: unknown): string {
 export function connectError(error: unknown, context: ConnectContext): BeltError {
   const { machine, host, port, seen } = context;
   const where = machine === host ? `${host}:${port}` : `${machine} (${host}:${port})`;
-  if (context.interrupted) return new BeltError('interrupted', `Interrupted while connecting to ${where}`, { machine });
+  if (context.interrupted)
+    return new BeltError('interrupted', `Interrupted while connecting to ${where}`, { machine, cause: error });
   const { code, level } = (error ?? {}) as { code?: unknown; level?: unknown };
   if (level === 'client-authentication') return loginError(error, where, context);
   if (seen !== undefined && !context.timedOut) {

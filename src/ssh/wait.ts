@@ -93,8 +93,8 @@ export async function waitForSsh({ connect = connectSsh, ...options }: WaitForSs
       const next = nextAttempt(state, Math.random());
       if (!next.retry) throw next.error;
       options.onRetry?.(error, next.delayMs);
-      await sleep(next.delayMs, undefined, { signal: options.signal }).catch(() => {
-        throw new BeltError('interrupted', `Interrupted while waiting for ${machine}`, { machine });
+      await sleep(next.delayMs, undefined, { signal: options.signal }).catch((cause: unknown) => {
+        throw new BeltError('interrupted', `Interrupted while waiting for ${machine}`, { machine, cause });
       });
     }
   }

@@ -1,6 +1,7 @@
 /** The wrapper around every operation that the CLI or the library starts. It loads only the modules that one requires. */
 import { existsSync } from 'node:fs';
 
+import { asTimeout } from '../../concurrency/time-limit.ts';
 import { BeltError, type ErrorCode, failureIn, isBeltError, NO_SWARM } from '../../errors.ts';
 import { hasPendingWork } from '../../planning/machines/deferred.ts';
 import { holdLogins } from '../../ssh/logins.ts';
@@ -164,7 +165,11 @@ async function runOnCluster<T>(origin: Workspace, act: (ws: Workspace) => Promis
     await (await import('../../workspace/inventory/refresh.ts')).refreshBeforeCommand(ws, inventory);
   const restore = inventory === 'cached' ? undefined : await noticeRestore(ws);
 
-  const journaled = journal.around(() => withAgentCheck(ws, act), { sendsBacklog: inventory === 'current' });
+  const run = (): Promise<T> =>
+    withAgentCheck(ws, act).catch((error: unknown) => {
+      throw ws.signal.aborted ? error : asTimeout(error);
+    });
+  const journaled = journal.around(run, { sendsBacklog: inventory === 'current' });
   const result = await journaled.catch(async (error: unknown) => {
     if (!ws.signal.aborted) await saveAccessChange(ws);
     if (error instanceof DryRun || isBeltError(error, 'no_quorum')) await warnIfReplaced(ws);

@@ -231,7 +231,11 @@ export class CallClient {
       const machine = this.#machine;
       const lost = (code: 'timeout' | 'interrupted', message: string): void =>
         finish(() =>
-          reject(CALLS[name].write ? unknownOutcome(name, machine) : new BeltError(code, message, { machine })),
+          reject(
+            CALLS[name].write
+              ? unknownOutcome(name, machine)
+              : new BeltError(code, message, { machine, cause: signal?.reason }),
+          ),
         );
       // A little longer than the agent itself takes, so that its own reason arrives first.
       const timer = setTimeout(

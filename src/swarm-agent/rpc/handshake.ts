@@ -39,7 +39,7 @@ export function awaitHandshake(
       });
     socket.once('error', (error: NodeJS.ErrnoException) => {
       if (signal?.aborted === true)
-        fail(new BeltError('interrupted', `The call to ${machine} was interrupted`, { machine }));
+        fail(new BeltError('interrupted', `The call to ${machine} was interrupted`, { machine, cause: signal.reason }));
       else if (error.code === 'ECONNREFUSED')
         fail(
           new BeltError('unreachable', `${machine} (${address}) refused the connection`, {

@@ -133,7 +133,10 @@ export function createAgentClient(
     using active = beginCall(options.link ?? connections, connectionKey(agent));
     const opening = connections.to(agent, { connectMs, handshakeMs });
     const interrupted = (): BeltError =>
-      new BeltError('interrupted', `The call to ${agent.machine} was interrupted`, { machine: agent.machine });
+      new BeltError('interrupted', `The call to ${agent.machine} was interrupted`, {
+        machine: agent.machine,
+        cause: call.signal?.reason,
+      });
     const unlessAborted = <T>(promise: Promise<T>): Promise<T> =>
       call.signal === undefined ? promise : untilAborted(promise, call.signal, interrupted);
     const { client, identity } = await waitingFor(`a connection to ${agent.machine}`, unlessAborted(opening));

@@ -1,6 +1,6 @@
 /** Runs scripts as root on a machine over SSH, with a timeout. */
 import { asRoot } from '../../bootstrap/login.ts';
-import { within } from '../../concurrency/clock.ts';
+import { withTimeLimit } from '../../concurrency/time-limit.ts';
 import { BeltError, type HintInput } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import type { SwarmAccess } from './access.ts';
@@ -14,7 +14,7 @@ export interface ScriptRequest {
   readonly hint: HintInput;
 }
 
-/** Returns the script's stdout. Throws `remote_command` with the last lines of stderr. */
+/** Returns the script's stdout. Throws `timeout`, or `remote_command` with the last lines of stderr. */
 export async function runScript(
   {
     connections,
@@ -23,9 +23,11 @@ export async function runScript(
   machine: Machine,
   { script, ms, action, hint }: ScriptRequest,
 ): Promise<string> {
-  const signal = within(ms, stop);
-  await using connection = await connections.connect(machine, signal);
-  const { code, stdout, stderr } = await connection.exec(asRoot(machine, script), { signal, timeoutMs: ms });
+  const limit = { ms, action: `${action} on ${machine.name}`, machine: machine.name, hint };
+  const { code, stdout, stderr } = await withTimeLimit(limit, stop, async (signal) => {
+    await using connection = await connections.connect(machine, signal);
+    return await connection.exec(asRoot(machine, script), { signal });
+  });
   if (code === 0) return stdout;
   const why = stderr.trim().split('\n').slice(-3).join('; ') || 'no reason given';
   throw new BeltError('remote_command', `Failed to ${action} on ${machine.name}: ${why}`, {

@@ -1,6 +1,6 @@
 /** Installs, reads and removes the controller's files on a manager, over SSH. */
 import { asRoot } from '../../bootstrap/login.ts';
-import { within } from '../../concurrency/clock.ts';
+import { withTimeLimit } from '../../concurrency/time-limit.ts';
 import { BeltError, cmd } from '../../errors.ts';
 import { renderShell } from '../../files/template.ts';
 import type { Machine } from '../../machines/machine.ts';
@@ -37,10 +37,12 @@ export async function onManager(
   action: keyof typeof ACTIONS,
   stdin?: Buffer,
 ): Promise<string> {
-  const signal = within(ACTION_MS, stop);
-  await using connection = await connections.connect(machine, signal, CONNECT_MS);
   const script = asRoot(machine, renderShell('keeper/manage.sh', { action }));
-  const { code, stdout, stderr } = await connection.exec(script, { signal, stdin, maxOutputBytes: OUTPUT_MAX });
+  const limit = { ms: ACTION_MS, action: `${ACTIONS[action]} on ${machine.name}`, machine: machine.name };
+  const { code, stdout, stderr } = await withTimeLimit(limit, stop, async (signal) => {
+    await using connection = await connections.connect(machine, signal, CONNECT_MS);
+    return await connection.exec(script, { signal, stdin, maxOutputBytes: OUTPUT_MAX });
+  });
   if (code === 0) return stdout.trim();
   const why = stderr.trim().split('\n').slice(-5).join('; ') || `exit code ${code}`;
   throw new BeltError('remote_command', `Failed to ${ACTIONS[action]}. ${quoteMachine(machine.name, why)}`, {
