@@ -163,6 +163,8 @@ export const Storage = v.object({
   snapshots: count,
   /** The bytes of container logs. Only measured on a disk that is almost full. */
   logs: v.optional(count),
+  inodes: v.optional(v.object({ free: count, total: count })),
+  isReadOnly: v.optional(v.boolean()),
 });
 
 export const Health = v.object({

@@ -89,6 +89,7 @@ const FAULTS = {
   NodeLowDisk: { [node('node_filesystem_avail_bytes')]: steady(50) },
   NodeDiskFillingUp: { [node('node_filesystem_avail_bytes')]: rising(-2, 390) },
   NodeLowInodes: { [node('node_filesystem_files_free')]: steady(5) },
+  NodeDiskReadOnly: { [node('node_filesystem_readonly')]: steady(1), [node('belt_used_filesystem_info')]: steady(1) },
   NodeCertificateExpiring: { [node('belt_certificate_expires_seconds')]: steady(86400) },
   MeshPeerUnreachable: { [node('belt_mesh_peers_unreachable')]: steady(1) },
   ServiceReplicasMissing: { [cluster('belt_service_replicas_running', WEB)]: steady(1) },

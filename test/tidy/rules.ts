@@ -150,6 +150,7 @@ const FLOORS = (
         'src/planning/metrics/',
         'src/planning/facts/fact.ts',
         'src/planning/groups/hidden-setup.ts',
+        'src/planning/images/disk-space.ts',
         'src/planning/images/reference.ts',
         'src/planning/images/registry-login.ts',
         'src/planning/servers/conflicts.ts',
@@ -268,7 +269,7 @@ const LAYERS: readonly (readonly [folder: string, allowed: readonly string[]])[]
     ],
   ],
   ['src/planning/load-balancers/', ['src/net/', 'src/range/']],
-  ['src/planning/metrics/', ['src/planning/topology/']],
+  ['src/planning/metrics/', ['src/planning/images/disk-space.ts', 'src/planning/topology/']],
   ['src/planning/variables/', ['src/planning/stacks/', 'src/schemas/bindings.ts']],
   [
     'src/planning/stacks/',

@@ -1,6 +1,6 @@
 /** The tables of `belt top`, and the report of nodes that did not answer. */
 import { type BeltError, EXIT } from '../../errors.ts';
-import type { NodeUsage, ServiceUsage, TaskUsage } from '../../planning/metrics/usage.ts';
+import { diskPercent, type NodeUsage, type ServiceUsage, type TaskUsage } from '../../planning/metrics/usage.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { Columns } from '../output/table.ts';
 import type { Ui } from '../output/ui.ts';
@@ -9,8 +9,8 @@ import { formatBytes } from '../../range/bytes.ts';
 type Usage = Pick<TaskUsage, 'cpuPercent' | 'receiveBytesPerSecond' | 'transmitBytesPerSecond'>;
 
 const perSecond = (bytes: number | null): string | null => (bytes === null ? null : `${formatBytes(bytes)}/s`);
-const share = (used: number, total: number | null): string =>
-  total ? `${formatBytes(used)} / ${formatBytes(total)} (${Math.round((100 * used) / total)}%)` : formatBytes(used);
+const share = (used: number, total: number | null, percent = Math.round((100 * used) / (total ?? 0))): string =>
+  total ? `${formatBytes(used)} / ${formatBytes(total)} (${percent}%)` : formatBytes(used);
 
 const CPU: Columns<Usage> = { CPU: ({ cpuPercent }) => (cpuPercent === null ? null : `${cpuPercent.toFixed(1)}%`) };
 const NETWORK: Columns<Usage> = {
@@ -23,7 +23,7 @@ export const NODE_COLUMNS: Columns<NodeUsage> = {
   CPUS: ({ cpus }) => cpus,
   ...CPU,
   MEMORY: ({ memoryBytes, memoryTotalBytes }) => share(memoryBytes, memoryTotalBytes),
-  DISK: ({ diskBytes, diskTotalBytes }) => share(diskBytes, diskTotalBytes),
+  DISK: (node) => share(node.diskBytes, node.diskTotalBytes, diskPercent(node)),
   ...NETWORK,
   TASKS: ({ tasks }) => tasks.length,
 };

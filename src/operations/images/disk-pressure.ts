@@ -32,7 +32,7 @@ export async function engineHealths(
 /** The last round of each cluster folder. */
 const rounds = new Map<string, { readonly nextAt: number; readonly problem: string | null }>();
 
-/** Returns a problem if a disk is almost full and has no unused image left. */
+/** Returns a problem if a disk is read-only, or is almost full and has no unused image left. */
 export async function relieveDiskPressure(ws: Workspace): Promise<string | null> {
   const { folder } = ws.cluster().files;
   const last = rounds.get(folder);
@@ -47,8 +47,11 @@ export async function relieveDiskPressure(ws: Workspace): Promise<string | null>
           pressed.map(({ name }) => name),
         );
   const full = pressed.flatMap(({ name, storage }) => (isAlmostFull(storage) && !relieved.includes(name) ? name : []));
-  const problem =
-    full.length === 0 ? null : `The disk of ${compressNames(full)} is almost full, and no image can be removed`;
+  const readOnly = healths.flatMap(({ name, storage }) => (storage?.isReadOnly ? name : []));
+  const problems: string[] = [];
+  if (full.length > 0) problems.push(`The disk of ${compressNames(full)} is almost full, and no image can be removed`);
+  if (readOnly.length > 0) problems.push(`The disk of ${compressNames(readOnly)} is read-only`);
+  const problem = problems.join('. ') || null;
   rounds.set(folder, {
     nextAt: ws.ports.now() + Math.max(INTERVAL_MS.least, healths.length * INTERVAL_MS.perNode),
     problem,

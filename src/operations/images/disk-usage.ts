@@ -3,6 +3,7 @@ import * as v from 'valibot';
 
 import { within } from '../../concurrency/clock.ts';
 import { cmd, failureIn, isBeltError } from '../../errors.ts';
+import type { Vitals } from '../../planning/metrics/vitals.ts';
 import type { Problem } from '../../planning/problems/problem.ts';
 import type { CheckContext } from '../../workspace/problem-check.ts';
 import { formatBytes } from '../../range/bytes.ts';
@@ -47,7 +48,7 @@ async function readLogBytes({ swarm }: CheckContext, name: string): Promise<numb
 export async function explainFullDisk(
   context: CheckContext,
   problem: Problem,
-  { name, free, size }: { readonly name: string; readonly free: number; readonly size: number },
+  { name, free, size, used = size - free }: Vitals['disks'][number] & { readonly name: string },
 ): Promise<Problem> {
   const message = `${problem.message} (${formatBytes(free)} of ${formatBytes(size)} free)`;
   const usage = v.safeParse(Usage, await readUsage(context, name));
@@ -58,7 +59,7 @@ export async function explainFullDisk(
   const volumes = VolumeUsage?.TotalSize ?? sum(Volumes.map(({ UsageData }) => UsageData.Size));
   const containers = ContainerUsage?.TotalSize ?? sum(Containers.map(({ SizeRw }) => SizeRw));
   const logs = await readLogBytes(context, name);
-  const others = Math.max(0, size - free - images - volumes - containers - (logs ?? 0));
+  const others = Math.max(0, used - images - volumes - containers - (logs ?? 0));
 
   const parts = [
     { what: 'images', bytes: images, command: cmd`belt image prune --dry-run` },

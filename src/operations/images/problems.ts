@@ -1,6 +1,6 @@
-/** The nodes whose disks are almost full. */
+/** The nodes whose disks are almost full or read-only. */
 import { cmd } from '../../hint.ts';
-import { isAlmostFull } from '../../planning/images/disk-space.ts';
+import { describeFault, type Disk, faultOf, worstDisk } from '../../planning/images/disk-space.ts';
 import { type Problem, warning, type CheckResult } from '../../planning/problems/problem.ts';
 import type { CheckContext, ProblemCheck } from '../../workspace/problem-check.ts';
 import { readController } from '../controller/problems.ts';
@@ -19,20 +19,25 @@ export const fullDisk = (name: string): Problem =>
     name,
   });
 
+function diskProblem(name: string, disk: Disk): Problem {
+  const problem = { ...fullDisk(name), message: describeFault(name, disk) ?? '' };
+  if (!disk.isReadOnly) return problem;
+  return { ...problem, severity: 'critical', commands: [cmd`belt ssh ${name}`] };
+}
+
 /** Measuring what fills a disk walks all its files. */
 const EXPLAINED_MAX = 3;
 
 async function diskProblems(context: CheckContext, disks: ReadonlyMap<string, Vitals['disks']>): Promise<Problem[]> {
-  const full = [...disks].flatMap(([name, own]) =>
-    own
-      .filter(isAlmostFull)
-      .slice(0, 1)
-      .map((disk) => ({ name, disk })),
-  );
-  const problems = full.map(({ name }) => fullDisk(name));
+  const full = [...disks].flatMap(([name, own]) => {
+    const disk = worstDisk(own);
+    return disk === undefined || faultOf(disk) === null ? [] : [{ name, disk }];
+  });
+  const problems = full.map(({ name, disk }) => diskProblem(name, disk));
   if (!context.explains) return problems;
 
   for (const [index, { name, disk }] of full.slice(0, EXPLAINED_MAX).entries()) {
+    if (faultOf(disk) !== 'space') continue;
     const { explainFullDisk } = await import('./disk-usage.ts');
     problems[index] = await explainFullDisk(context, fullDisk(name), { name, ...disk });
   }

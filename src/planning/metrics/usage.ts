@@ -31,6 +31,8 @@ export interface NodeUsage extends NetworkUsage {
   /** Of the file system that holds Docker's data. */
   readonly diskBytes: number;
   readonly diskTotalBytes: number;
+  /** What `df` calls available. Blocks that are reserved for root are neither used nor free. */
+  readonly diskFreeBytes: number;
   readonly tasks: TaskUsage[];
 }
 
@@ -77,6 +79,10 @@ function networkUsage(now: Counters, before: Counters | undefined, seconds: numb
   };
 }
 
+/** The `Use%` of `df`. */
+export const diskPercent = ({ diskBytes, diskFreeBytes }: Pick<NodeUsage, 'diskBytes' | 'diskFreeBytes'>): number =>
+  diskBytes === 0 ? 0 : Math.ceil((100 * diskBytes) / (diskBytes + diskFreeBytes));
+
 /** Null if the metrics have no host figures. */
 export function usageOf(
   node: string,
@@ -111,6 +117,7 @@ export function usageOf(
     memoryTotalBytes,
     diskBytes: disk('node_filesystem_size_bytes') - disk('node_filesystem_free_bytes'),
     diskTotalBytes: disk('node_filesystem_size_bytes'),
+    diskFreeBytes: disk('node_filesystem_avail_bytes'),
     ...networkUsage(counters, before, seconds),
     tasks: tasks.map((task) => task.usage),
   };

@@ -1,34 +1,48 @@
 /** Reads a node's disks and clock from its metrics. Pure. */
+import { type Disk, inodesOf } from '../images/disk-space.ts';
 import type { Metric } from './exposition.ts';
 
 export interface Vitals {
-  /** Docker's disk and the root disk, in bytes. Empty if the node reports neither. */
-  readonly disks: readonly { readonly free: number; readonly size: number }[];
+  /** The disks that Docker and the agent write. `used` is in bytes, as in `df`. Empty if the node reports none. */
+  readonly disks: readonly (Disk & { readonly used?: number })[];
   /** How far the node's clock is ahead of this computer's at least, or behind if negative. */
   readonly clockOffsetMs: number | null;
 }
 
 const CLOCK_TOLERANCE_MS = 60_000;
 
+type Samples = (name: string) => Metric['samples'];
+
+function diskAt(samples: Samples, mountpoint: string | undefined): Vitals['disks'] {
+  const value = (name: string): number | undefined =>
+    samples(`node_filesystem_${name}`).find(({ labels }) => labels['mountpoint'] === mountpoint)?.value;
+  const size = value('size_bytes');
+  const unused = value('free_bytes');
+  const free = value('avail_bytes') ?? unused;
+  if (free === undefined || size === undefined) return [];
+
+  const inodes = inodesOf(value('files_free') ?? 0, value('files') ?? 0);
+  return [{ free, size, used: size - (unused ?? free), inodes, isReadOnly: value('readonly') === 1 }];
+}
+
+function disksOf(samples: Samples): Vitals['disks'] {
+  const used = samples('belt_used_filesystem_info');
+  if (used.length > 0) return used.flatMap(({ labels }) => diskAt(samples, labels['mountpoint']));
+
+  // An agent of 0.9.0 only names Docker's disk. A read-only root is always full, so the root counts only if the agent
+  // finds a disk that it uses as full.
+  const data = diskAt(samples, samples('belt_data_filesystem_info')[0]?.labels['mountpoint']);
+  const agentFree = samples('belt_disk_free_bytes')[0]?.value;
+  if (agentFree === undefined) return data;
+  return [...data, ...diskAt(samples, '/').map(({ free, size }) => ({ free: Math.max(free, agentFree), size }))];
+}
+
 /** The node has collected `metrics` between the times `from` and `to`. */
 export function vitalsOf(metrics: readonly Metric[], from: number, to: number): Vitals {
-  const samples = (name: string): Metric['samples'] => metrics.find((one) => one.name === name)?.samples ?? [];
-  const diskAt = (mountpoint: string | undefined, freeAtLeast: number): Vitals['disks'] => {
-    const bytes = (kind: string): number | undefined =>
-      samples(`node_filesystem_${kind}_bytes`).find(({ labels }) => labels['mountpoint'] === mountpoint)?.value;
-    const free = bytes('avail') ?? bytes('free');
-    const size = bytes('size');
-    return free === undefined || size === undefined ? [] : [{ free: Math.max(free, freeAtLeast), size }];
-  };
-
-  const data = diskAt(samples('belt_data_filesystem_info')[0]?.labels['mountpoint'], 0);
-  // A read-only root is always full, so the root counts only if the agent finds a disk that it uses as full.
-  const agentFree = samples('belt_disk_free_bytes')[0]?.value;
-  const root = agentFree === undefined ? [] : diskAt('/', agentFree);
-
+  const samples: Samples = (name) => metrics.find((one) => one.name === name)?.samples ?? [];
   const time = 1000 * (samples('node_time_seconds')[0]?.value ?? Number.NaN);
   const clockOffsetMs = Number.isFinite(time) ? time - Math.min(to, Math.max(from, time)) : null;
-  return { disks: [...data, ...root], clockOffsetMs };
+  return { disks: disksOf(samples), clockOffsetMs };
 }
 
 /** The clocks that differ from the median, with their difference. This computer's clock counts, and decides a tie. */

@@ -5,7 +5,10 @@ import { isInScope, type Problem } from './problem.ts';
 /** The scopes of consequences, and the IDs that explain them. `*` is the name of the problem's subject. */
 const RULES: readonly (readonly [consequences: readonly string[], causes: readonly string[]])[] = [
   [['node/*', 'agent/*/certificate', 'agent/*/renewal'], ['clock/*']],
-  [['agent/*/low-disk-space', 'agent/*/swarm-growth', 'agent/*/raft', 'engine/*'], ['disk/*']],
+  [
+    ['agent/*/low-disk-space', 'agent/*/read-only-disk', 'agent/*/swarm-growth', 'agent/*/raft', 'engine/*'],
+    ['disk/*'],
+  ],
   [
     ['agent/*/engine', 'swarm/former-manager/*'],
     ['engine/*', 'docker'],

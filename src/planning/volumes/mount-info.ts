@@ -9,6 +9,8 @@ export interface Mount {
   /** MAJOR:MINOR, which identifies the file system. */
   readonly deviceNumber: string;
   readonly options: readonly string[];
+  /** The options of this mount alone. `options` has those of the file system. */
+  readonly mountOptions: readonly string[];
 }
 
 /** Parses a `mountinfo` file. */
@@ -27,6 +29,7 @@ export function parseMounts(text: string): Mount[] {
       device,
       deviceNumber: row[2] ?? '',
       options: options.split(','),
+      mountOptions: (row[5] ?? '').split(','),
     };
   });
 }

@@ -3,13 +3,12 @@ import { readdir, stat, statfs } from 'node:fs/promises';
 import path from 'node:path';
 
 import type { Clock } from '../../concurrency/clock.ts';
+import { type Disk, faultOf, inodesOf, isAlmostFull, worstDisk } from '../../planning/images/disk-space.ts';
 import { type AgentProblem, agentProblem } from '../../schemas/agent-problem.ts';
+import { CONTAINERD_ROOT, holds, hostMounts, realFolders } from './host-mounts.ts';
 
-/** One measurement. Sizes are in bytes. */
-export interface StorageSample {
-  /** The available space on the fullest disk that holds Docker's data, containerd's images or the agent's state. */
-  readonly free: number;
-  readonly size: number;
+/** One measurement of the worst disk that holds Docker's data, containerd's images or the agent's state, in bytes. */
+export interface StorageSample extends Disk {
   /** The size of Docker's Swarm directory. Null if there is none. */
   readonly swarm: number | null;
   /** That directory's growth in the last day, or since the agent started. */
@@ -36,46 +35,46 @@ const MB = 1024 * 1024;
 /** Docker allocates two log files of 64 MB when a manager starts, and more as it rotates them. That is no trend. */
 const NEW_SWARM_BYTES = 256 * MB;
 
-/** Where new installations of Docker Engine 29 store images, whatever `data-root` is. */
-const CONTAINERD_ROOT = '/var/lib/containerd';
-
 /** The current and rotated files of the log drivers `json-file` and `local`. */
 const LOG_FILE = /\.log(\.\d+)?(\.gz)?$/;
 
-type Disk = Pick<StorageSample, 'free' | 'size'>;
+/** Measures the directories that exist. Rejects if there is none, or if one cannot be queried. */
+async function worstDiskOf(folders: readonly string[]): Promise<Disk> {
+  const mounts = hostMounts();
+  const disks: Disk[] = [];
+  for (const folder of realFolders(folders)) {
+    const { bavail, blocks, bsize, ffree, files } = await statfs(folder);
+    const isReadOnly = mounts.findLast((mount) => holds(mount, folder))?.isReadOnly;
+    disks.push({ free: bavail * bsize, size: blocks * bsize, inodes: inodesOf(ffree, files), isReadOnly });
+  }
 
-const isLow = ({ free, size }: Disk): boolean => free < Math.min(0.1 * size, 2 * 1024 * MB);
-
-async function diskOf(folder: string): Promise<Disk> {
-  const { bavail, blocks, bsize } = await statfs(folder);
-  return { free: bavail * bsize, size: blocks * bsize };
+  const worst = worstDisk(disks);
+  if (worst === undefined) throw new Error(`${folders.join(', ')} not found`);
+  return worst;
 }
 
-/** Returns the fullest disk of these directories: a low one, else the one with least space. Only `state` must exist. */
-async function fullestDisk(state: string, others: readonly string[]): Promise<Disk> {
-  let fullest = await diskOf(state);
-  for (const folder of others) {
-    const disk = await diskOf(folder).catch(() => fullest);
-    if (isLow(disk) === isLow(fullest) ? disk.free < fullest.free : isLow(disk)) fullest = disk;
-  }
-  return fullest;
+const mb = (bytes: number): string =>
+  bytes >= 10 * 1024 * MB ? `${Math.round(bytes / MB / 1024)} GB` : `${Math.round(bytes / MB)} MB`;
+
+function diskWarnings(disk: Disk): AgentProblem[] {
+  const fault = faultOf(disk);
+  if (fault === null) return [];
+  if (fault === 'read-only')
+    return [agentProblem('read-only-disk', 'its disk is read-only. For the cause, run: journalctl --dmesg')];
+
+  const left =
+    fault === 'space' ? `${mb(disk.free)} of ${mb(disk.size)}` : `${disk.inodes?.free} of ${disk.inodes?.total} inodes`;
+  const message = `low disk space (${left} free); managers stop when the disk is full. To free space, run: docker system prune`;
+  return [agentProblem('low-disk-space', message)];
 }
 
 /** Returns a warning and a remedy for each imminent storage problem. Pure. */
-export function storageWarnings({ free, size, swarm, grown, snapshots }: StorageSample, name: string): AgentProblem[] {
-  const mb = (bytes: number): string =>
-    bytes >= 10 * 1024 * MB ? `${Math.round(bytes / MB / 1024)} GB` : `${Math.round(bytes / MB)} MB`;
+export function storageWarnings(sample: StorageSample, name: string): AgentProblem[] {
+  const { free, swarm, grown, snapshots } = sample;
   const recreate = `If there are other managers, recreate it with: belt swarm replace ${name} ${name}`;
   const daysLeft = grown > 0 ? free / grown : Infinity;
   return [
-    ...(isLow({ free, size })
-      ? [
-          agentProblem(
-            'low-disk-space',
-            `low disk space (${mb(free)} of ${mb(size)} free); managers stop when the disk is full. To free space, run: docker system prune`,
-          ),
-        ]
-      : []),
+    ...diskWarnings(sample),
     ...(swarm !== null && swarm > 1024 * MB
       ? [agentProblem('swarm-size', `Docker's Swarm directory uses ${mb(swarm)}. ${recreate}`)]
       : []),
@@ -113,11 +112,13 @@ export class StorageWatch {
     this.#state = state;
   }
 
-  /** Returns the last measurement, or null before the first. Refreshes a stale measurement in the background. */
+  /** Returns the last measurement, or null if it has failed or not ended. Refreshes a stale measurement in the background. */
   last(): StorageSample | null {
     if (this.#clock.monotonic() >= this.#dueAt) {
       this.#dueAt = this.#clock.monotonic() + TIMING_MS.interval;
-      void this.measure().catch(() => undefined);
+      void this.measure().catch(() => {
+        this.#last = null;
+      });
     }
     return this.#last;
   }
@@ -125,7 +126,7 @@ export class StorageWatch {
   /** Takes a measurement. Rejects if the disk cannot be queried. */
   async measure(): Promise<StorageSample> {
     const root = this.#dataRoot();
-    const disk = await fullestDisk(this.#state, root === '' ? [] : [root, CONTAINERD_ROOT]);
+    const disk = await worstDiskOf(root === '' ? [this.#state] : [this.#state, root, CONTAINERD_ROOT]);
     const now = this.#clock.monotonic();
     const swarm = root === '' ? null : await sizeOf(path.join(root, 'swarm'));
     if (swarm !== null) {
@@ -133,7 +134,7 @@ export class StorageWatch {
       this.#samples = this.#samples.filter(({ at }) => now - at <= TIMING_MS.day).slice(-SAMPLES_MAX);
     }
     const recent = this.#samples.filter(({ at }) => now - at <= TIMING_MS.hour);
-    const logs = root !== '' && isLow(disk) ? await sizeOf(path.join(root, 'containers'), LOG_FILE) : null;
+    const logs = root !== '' && isAlmostFull(disk) ? await sizeOf(path.join(root, 'containers'), LOG_FILE) : null;
     this.#last = {
       ...disk,
       ...(logs && { logs: logs.bytes }),

@@ -1,7 +1,7 @@
 /** Host metrics, with node-exporter's names and labels. */
 import { counter, gauge, type Metric } from '../../planning/metrics/exposition.ts';
 import { numberAfter, parseInterfaces, type ReadFile, rowsOf } from './kernel-files.ts';
-import { type Mount, parseMounts } from '../../planning/volumes/mount-info.ts';
+import { holds, type HostMount, hostMounts } from '../engine/host-mounts.ts';
 
 export interface HostPorts {
   readonly read: ReadFile;
@@ -11,6 +11,8 @@ export interface HostPorts {
   ) => Readonly<Record<'bsize' | 'blocks' | 'bfree' | 'bavail' | 'files' | 'ffree', number>>;
   /** The directory that holds Docker's data, or the agent's on a machine without an engine. */
   readonly dataFolder: string;
+  /** The other directories that the node must be able to write. */
+  readonly otherFolders?: readonly string[];
   /** Ms since 1970. */
   readonly now: number;
 }
@@ -66,22 +68,20 @@ function containerMemory(read: ReadFile, hostBytes: number): Readonly<Record<str
   return { MemTotal: limit, MemFree: free, MemAvailable: Math.min(limit, free + cached), Cached: cached, Buffers: 0 };
 }
 
-function filesystemMetrics({ read, statfs, dataFolder }: HostPorts): Metric[] {
-  // The agent's own mounts include those of its systemd sandbox.
-  const all = parseMounts(read('/proc/1/mountinfo') || read('/proc/self/mountinfo'));
-  const holdsData = ({ mountpoint }: Mount): boolean => `${dataFolder}/`.startsWith(mountpoint.replace(/\/?$/, '/'));
-  const local = all.filter(
+function filesystemMetrics({ read, statfs, dataFolder, otherFolders = [] }: HostPorts): Metric[] {
+  const holdsData = (mount: HostMount): boolean => holds(mount, dataFolder);
+  const byDepth = hostMounts(read).filter(
     (one) => LOCAL_FILESYSTEMS.test(one.fstype) || one.mountpoint === '/' || (one.fstype === 'tmpfs' && holdsData(one)),
   );
-  const byDepth = local.toSorted((a, b) => a.mountpoint.length - b.mountpoint.length);
   const data = byDepth.findLast(holdsData);
+  const used = [dataFolder, ...otherFolders].flatMap((folder) => byDepth.findLast((one) => holds(one, folder)) ?? []);
   // A device is also listed for each of its bind mounts.
-  const distinct = [...Map.groupBy(byDepth, ({ device }) => device).values()].map((same) =>
-    data !== undefined && same.includes(data) ? data : (same[0] as Mount),
+  const distinct = [...Map.groupBy(byDepth, ({ device }) => device).values()].map(
+    (same) => used.find((one) => same.includes(one)) ?? (same[0] as HostMount),
   );
-  const measured = distinct.flatMap(({ device, fstype, mountpoint }) => {
+  const measured = distinct.flatMap(({ device, fstype, mountpoint, isReadOnly }) => {
     try {
-      return { labels: { device, fstype, mountpoint }, stats: statfs(mountpoint) };
+      return { labels: { device, fstype, mountpoint }, isReadOnly, stats: statfs(mountpoint) };
     } catch {
       return [];
     }
@@ -98,6 +98,16 @@ function filesystemMetrics({ read, statfs, dataFolder }: HostPorts): Metric[] {
     each('avail_bytes', 'Bytes available to users other than root.', ({ bavail, bsize }) => bavail * bsize),
     each('files', 'Number of inodes.', ({ files }) => files),
     each('files_free', 'Number of free inodes.', ({ ffree }) => ffree),
+    gauge(
+      'node_filesystem_readonly',
+      'Whether the file system is read-only.',
+      measured.map(({ labels, isReadOnly }) => [labels, Number(isReadOnly)]),
+    ),
+    gauge(
+      'belt_used_filesystem_info',
+      'The file systems that Docker Engine and the agent write.',
+      distinct.filter((one) => used.includes(one)).map(({ mountpoint }) => [{ mountpoint }, 1]),
+    ),
     gauge(
       'belt_data_filesystem_info',
       "The file system that holds Docker's data.",

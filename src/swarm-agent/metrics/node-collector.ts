@@ -6,6 +6,7 @@ import { gauge, type Metric } from '../../planning/metrics/exposition.ts';
 import { askEngine } from '../engine/call.ts';
 import type { Engine } from '../engine/engine.ts';
 import { cached } from './cached.ts';
+import { CONTAINERD_ROOT, realFolders } from '../engine/host-mounts.ts';
 import { hostMetrics } from './host.ts';
 import { kernelFileReader } from './kernel-files.ts';
 import { meshMetrics, type SentBytes } from './mesh.ts';
@@ -51,11 +52,12 @@ export class NodeCollector {
     // Tasks are read right before the host's clock, which dates their counters too.
     const tasks = await this.#tasks?.collect().catch(() => null);
     const dataFolder = engine.socketPath === null ? folder : engine.dataRoot;
+    const otherFolders = realFolders(engine.socketPath === null ? [] : [folder, CONTAINERD_ROOT]);
     const success = Object.entries({ tasks, mesh }).map(
       ([collector, metrics]) => [{ collector }, metrics === undefined ? null : Number(metrics !== null)] as const,
     );
     return [
-      ...hostMetrics({ read: this.#read, statfs: statfsSync, dataFolder, now: clock.now() }),
+      ...hostMetrics({ read: this.#read, statfs: statfsSync, dataFolder, otherFolders, now: clock.now() }),
       ...(tasks ?? []),
       ...(mesh ?? []),
       gauge('belt_collector_success', 'Whether each collector succeeded.', success),

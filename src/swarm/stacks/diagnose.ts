@@ -3,7 +3,10 @@ import * as v from 'valibot';
 
 import { within } from '../../concurrency/clock.ts';
 import { asBeltError } from '../../errors.ts';
+import { describeFault, worstDisk } from '../../planning/images/disk-space.ts';
 import { storedDigest } from '../../planning/images/reference.ts';
+import { parseMetrics } from '../../planning/metrics/exposition.ts';
+import { vitalsOf } from '../../planning/metrics/vitals.ts';
 import type { LiveTask } from '../../planning/stacks/live.ts';
 import type { ServiceProblem } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../client/swarm.ts';
@@ -16,6 +19,9 @@ const UNHEALTHY = 'the health check failed';
 /** Docker reports such a task as running for a moment, and a start-first update may act on that. */
 const STOPPED_PREDECESSOR =
   'The container exited with 0, so Docker may have stopped the old task too. To prevent that, exit with 143 after SIGTERM.';
+/** The errors that a disk can cause. Older engines report every failed pull as "No such image". */
+const DISK_ERROR = /No such image|no space left|read-only file system/i;
+const HTTPS_ERROR = /HTTP response to HTTPS client/;
 const DIAGNOSIS_MS = 8_000;
 const LOG = { lines: 400, characters: 100_000, width: 300 } as const;
 
@@ -59,10 +65,12 @@ export async function diagnose(
   lines.push(...(await describeFullNetworks(swarm, task, signal).catch(() => [])));
   if (node === undefined) return lines;
   const container = task.Status.ContainerStatus?.ContainerID ?? '';
+  const disk = DISK_ERROR.test(task.Status.Err) ? await describeDisk(swarm, node, signal).catch(() => null) : null;
+  if (disk !== null) lines.push(disk);
   if (/No such image/i.test(task.Status.Err)) return [...lines, ...(await pullError(swarm, node, task, signal))];
   // From 29.7 on, the engine reports the pull's own error.
   if (container === '' && /\bpull\b|resolve reference|manifest|\/v2\//i.test(task.Status.Err))
-    return [...lines, ...agentAdvice(node, task.Spec.ContainerSpec.Image)];
+    return [...lines, ...storeAdvice(node, task.Spec.ContainerSpec.Image, task.Status.Err)];
   if (container === '') return lines;
   const path = `/containers/${encodeURIComponent(container)}`;
   const [state, log] = await Promise.all([
@@ -110,10 +118,24 @@ function stateLines({ State, HostConfig }: v.InferOutput<typeof Container>): str
   ];
 }
 
-const agentAdvice = (node: string, image: string): string[] =>
-  storedDigest(image) === null
-    ? []
-    : [`If the agent on ${node} is older than this belt, run: belt swarm upgrade --agent ${node}`];
+/** Null if the node's disks can be written. */
+async function describeDisk(swarm: Swarm, node: string, signal: AbortSignal): Promise<string | null> {
+  const { text } = await swarm.node(node, 'node.metrics', {}, { signal });
+  const disk = worstDisk(vitalsOf(parseMetrics(text), 0, 0).disks);
+  return disk === undefined ? null : describeFault(node, disk);
+}
+
+/** The advice after a failed pull from the cluster's image store. */
+function storeAdvice(node: string, image: string, error: string): string[] {
+  if (storedDigest(image) === null || DISK_ERROR.test(error)) return [];
+  if (!HTTPS_ERROR.test(error))
+    return [`If the agent on ${node} is older than this belt, run: belt swarm upgrade --agent ${node}`];
+
+  return [
+    `The insecure registries of Docker on ${node} exclude the cluster's image store. To repair daemon.json, run: belt bootstrap ${node}`,
+    'If dockerd has --insecure-registry flags instead, add one for 127.0.0.0/8.',
+  ];
+}
 
 /** Older engines report every failed pull as "No such image". The registry gives the node the real error. */
 async function pullError(swarm: Swarm, node: string, { Spec }: LiveTask, signal: AbortSignal): Promise<string[]> {
@@ -123,7 +145,7 @@ async function pullError(swarm: Swarm, node: string, { Spec }: LiveTask, signal:
     () => [`The registry has the image. See why the pull failed with: belt logs --unit engine ${node}`],
     (error: unknown) => [
       `Pull error: ${signal.aborted ? 'the registry did not respond' : oneLine(asBeltError(error).message)}`,
-      ...agentAdvice(node, image),
+      ...storeAdvice(node, image, asBeltError(error).message),
     ],
   );
 }

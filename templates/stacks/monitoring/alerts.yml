@@ -146,6 +146,14 @@ groups:
           summary: "{{ $labels.mountpoint }} on {{ $labels.node }} has {{ $value | humanizePercentage }} of its inodes left"
           command: belt image prune --dry-run
 
+      - alert: NodeDiskReadOnly
+        expr: node_filesystem_readonly == 1 and on (node, mountpoint) belt_used_filesystem_info
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.mountpoint }} on {{ $labels.node }} is read-only"
+          command: belt ssh {{ $labels.node }}
+
       - alert: NodeCertificateExpiring
         expr: belt_certificate_expires_seconds < 7 * 86400
         for: 1h

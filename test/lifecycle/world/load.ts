@@ -38,6 +38,7 @@ export function nodeMetrics(world, _params, machine) {
     belt_data_filesystem_info: [[ROOT_DISK, 1]],
     node_filesystem_size_bytes: [[ROOT_DISK, 20e9]],
     node_filesystem_free_bytes: [[ROOT_DISK, machine.isFull ? 0 : 15e9]],
+    node_filesystem_avail_bytes: [[ROOT_DISK, machine.isFull ? 0 : 15e9]],
     node_cpu_seconds_total: Array.from({ length: CORES }, (_, core) => [
       [`{cpu="${core}",mode="user"}`, cpu.busy / CORES],
       [`{cpu="${core}",mode="idle"}`, (cpu.total - cpu.busy) / CORES],

@@ -16,6 +16,19 @@ test.each([
   expect(lines.join().includes('upgrade --agent node1')).toBe(suggests);
 });
 
+test('an engine that expects HTTPS from the image store requires a bootstrap, not another agent', async () => {
+  const Err = `Get "https://127.0.0.1:${REGISTRY_PORT}/v2/": http: server gave HTTP response to HTTPS client`;
+  const task = {
+    Status: { State: 'rejected', Err },
+    Spec: { ContainerSpec: { Image: `127.0.0.1:${REGISTRY_PORT}/web@sha256:${'a'.repeat(64)}` } },
+  };
+  const context = { node: 'node1', constraints: [], signal: new AbortController().signal };
+
+  const text = (await diagnose({}, { service: 'web', reason: 'failed', task }, context)).join();
+  expect(text).toMatch(/insecure registries.*belt bootstrap node1/);
+  expect(text).not.toContain('--agent');
+});
+
 test.each([
   ['complete', true, true],
   ['complete', false, false],
