@@ -1,4 +1,5 @@
 # On a dnf host: prints which engine is installed and which versions its repositories offer. Changes no package.
+# include system/package-checks.sh
 has=
 for one in docker moby-engine docker-ce; do if rpm -q "$one" >/dev/null 2>&1; then has=$one; fi; done
 # The configured source; empty: whichever is installed. Sources are not exchanged on these hosts.
@@ -12,5 +13,5 @@ installed=
 echo "package $package"
 echo "installed $installed"
 echo "running $(docker version --format '{{.Server.Version}}' 2>/dev/null)"
-offered=$(dnf -q -y --refresh $release repoquery --qf '%{version}-%{release}\n' "$package" </dev/null) || exit 1
+offered=$(strict_dnf --refresh repoquery --qf '%{version}-%{release}\n' "$package") || exit 1
 printf '%s\n' "$installed" "$offered" | grep '^[0-9]' | sort -rV | sed 's/^/offered /'

@@ -1,6 +1,7 @@
 # Prints the installed engine and the versions in the machine's repositories. Refreshes the package lists, unless a run
 # in the last three minutes did so. Changes nothing else.
 command -v apt-get >/dev/null 2>&1 || { echo 'packager other'; exit 0; }
+# include system/package-checks.sh
 is_installed() { dpkg-query -W -f='${Status}' "$1" 2>/dev/null | grep -q ' installed$'; }
 has=
 for one in docker.io docker-ce; do if is_installed "$one"; then has=$one; fi; done
@@ -9,7 +10,8 @@ package={{package}}
 package=${package:-${has:-docker.io}}
 read=/var/lib/belt/lists-read
 if [ -z "$(find "$read" -mmin -3 2>/dev/null)" ] || [ -n "$(find /etc/apt -newer "$read")" ]; then
-  apt-get -q -o DPkg::Lock::Timeout=300 update >/dev/null 2>&1 && touch "$read"
+  refresh_apt || exit 1
+  touch "$read"
 fi
 echo "package $package"
 echo "installed $(dpkg-query -W -f='${Version}' "${has:-$package}" 2>/dev/null)"
@@ -30,5 +32,5 @@ scratch=$(umask 022 && mktemp -d) && chmod 0755 "$scratch" && (umask 022 && mkdi
 trap 'rm -rf "$scratch"' EXIT
 docker_source "$scratch" || exit 1
 set -- -o Dir::Etc::SourceList=/dev/null -o "Dir::Etc::SourceParts=$scratch/sources.list.d" -o "Dir::State::Lists=$scratch/lists"
-apt-get -q "$@" update >/dev/null 2>&1
+refresh_apt "$@" || exit 1
 offers "$@"

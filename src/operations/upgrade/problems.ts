@@ -65,6 +65,12 @@ export const ENGINE_UPDATE_CHECK: ProblemCheck = {
     });
 
     const outputs = new Map(outcomes.flatMap((one) => (one.ok ? [[one.name, one.value] as const] : [])));
-    return { problems: updateProblems(outputs), unknown: outputs.size < machines.length ? [SCOPE] : [] };
+    const failed = outcomes.filter((one) => !one.ok);
+    const range = compressNames(failed.map(({ name }) => name));
+    return {
+      problems: updateProblems(outputs),
+      unknown: failed.length > 0 ? [SCOPE] : [],
+      unchecked: failed.slice(0, 1).map(({ error }) => `Failed to check the updates of ${range}: ${error.message}`),
+    };
   },
 };

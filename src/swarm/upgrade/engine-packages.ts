@@ -6,7 +6,7 @@ import { renderShell } from '../../files/template.ts';
 import { type EngineOffer, readOffer } from './engine-version.ts';
 import { runScript } from '../client/machine-script.ts';
 import type { SwarmAccess } from '../client/access.ts';
-import { withRuntimes } from './system-packages.ts';
+import { repositoryHint, withRuntimes } from './system-packages.ts';
 import { eraseState } from '../../planning/steps/grants.ts';
 
 /** Timeouts for listing and installing packages, in ms. */
@@ -48,10 +48,11 @@ export async function engineOffer(
   const isDnf = '! command -v apt-get >/dev/null 2>&1 && command -v dnf >/dev/null 2>&1';
   const byApt = `${addSourceScript(source)}${renderShell('engine/offers.sh', variables)}`;
   const script = withRuntimes(
-    `if ${isDnf}; then\n${renderShell('engine/offers-dnf.sh', variables)}exit\nfi\n${byApt}`,
+    `${renderShell('engine/registry-flags.sh')}if ${isDnf}; then\n${renderShell('engine/offers-dnf.sh', variables)}exit\nfi\n${byApt}`,
     'look',
   );
-  return readOffer(await run(access, machine, script, TIMEOUT_MS.check));
+  const request = { script, ms: TIMEOUT_MS.check, action: 'check for engine updates', hint: repositoryHint(machine) };
+  return readOffer(await runScript(access, machine, request));
 }
 
 /**

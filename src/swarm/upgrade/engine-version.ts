@@ -20,6 +20,8 @@ export interface EngineOffer {
   readonly offered: readonly string[];
   /** Set when containerd or runc has an update, or a daemon still runs a program that was replaced. */
   readonly needsPatch?: true;
+  /** Set when dockerd's flags list insecure registries without the cluster's image store. */
+  readonly hasRegistryFlags?: true;
 }
 
 export function readOffer(text: string): EngineOffer {
@@ -34,6 +36,7 @@ export function readOffer(text: string): EngineOffer {
     held: one('held') !== '',
     offered: [...new Set(all('offered'))],
     ...(one('outdated') === '' && one('replaced') === '' ? {} : { needsPatch: true }),
+    ...(one('registries') === '' ? {} : { hasRegistryFlags: true }),
   };
 }
 

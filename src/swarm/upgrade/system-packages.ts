@@ -1,6 +1,6 @@
 /** A machine's packages except the engine's own: how many are outdated, and updating them. */
 import { rootCommand } from '../../bootstrap/login.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, type HintInput } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
 import { renderShell } from '../../files/template.ts';
 import { runScript } from '../client/machine-script.ts';
@@ -15,6 +15,12 @@ export interface SystemState {
 
 /** Timeouts for listing and updating packages, in ms. */
 const TIMEOUT_MS = { look: 300_000, update: 1_800_000 } as const;
+
+/** The advice after a failed check for updates, which writes no log. */
+export const repositoryHint = ({ name }: Machine): HintInput => ({
+  rerun: true,
+  text: `Check the package sources of ${name}, and its proxy or NAT gateway.`,
+});
 
 /** A script that runs `script` and, if that succeeds, lists or patches containerd and runc. */
 export function withRuntimes(script: string, action: 'look' | 'update'): string {
@@ -40,7 +46,7 @@ export async function systemState(
     script: withRuntimes(renderShell('system/updates.sh', { act: action }), action),
     ms: TIMEOUT_MS[action],
     action: action === 'look' ? 'check for package updates' : 'update packages',
-    hint: cmd`${rootCommand(machine)} tail /var/lib/belt/packages.log`,
+    hint: action === 'look' ? repositoryHint(machine) : cmd`${rootCommand(machine)} tail /var/lib/belt/packages.log`,
   });
   const state = readSystem(output);
   if (state !== null) return state;
