@@ -6,10 +6,11 @@ interface EngineIssue {
   readonly affected: readonly VersionRange[];
   /**
    * When the bug applies. `always`: on any node. `manager`: on managers. `mixed`: when the swarm also has an unaffected
-   * engine. `host`: only bootstrap reports it. `dns`: when daemon.json sets `dns`, which only bootstrap can see.
-   * `peers`: when the swarm has several nodes.
+   * engine. `host`: only bootstrap reports it. `peers`: when the swarm has several nodes.
+   * `reload`: when daemon.json sets `key`, which only bootstrap can see.
    */
-  readonly when: 'always' | 'manager' | 'mixed' | 'peers' | 'host' | 'dns';
+  readonly when: 'always' | 'manager' | 'mixed' | 'peers' | 'host' | 'reload';
+  readonly key?: string;
   /** The last part of the problem's ID. */
   readonly name: string;
   readonly problem: string;
@@ -45,8 +46,17 @@ const ISSUES: readonly EngineIssue[] = [
     // moby/moby commit e30b1d5495
     affected: [['29.0.0', '29.3.0']],
     name: 'dns-reload',
-    when: 'dns',
+    when: 'reload',
+    key: 'dns',
     problem: 'reloading the daemon corrupts its dns setting, so engine_config changes require a restart',
+  },
+  {
+    // moby/moby commit e0b54b0a4a
+    affected: [['27.0.0', '29.8.2']],
+    name: 'pools-reload',
+    when: 'reload',
+    key: 'default-address-pools',
+    problem: 'reloading the daemon corrupts its default-address-pools, so engine_config changes require a restart',
   },
   {
     // moby/moby commit 9ec65542a0
@@ -61,6 +71,13 @@ const ISSUES: readonly EngineIssue[] = [
     name: 'lost-service-names',
     when: 'peers',
     problem: 'after a node was briefly disconnected, the names of its services may not resolve until they restart',
+  },
+  {
+    // moby/moby#53663
+    affected: [['29.8.0', '29.9.0']],
+    name: 'lost-overlay-peers',
+    when: 'peers',
+    problem: 'after a node was briefly disconnected, its tasks can become unreachable on overlay networks',
   },
   {
     // moby/moby#51491
@@ -92,15 +109,15 @@ function fixedIn({ affected }: EngineIssue, versions: readonly string[]): string
   return affected.findLast((range) => versions.some((version) => inRanges(version, [range])))?.[1] ?? '';
 }
 
-/** Whether a reload would corrupt the configuration of this engine. */
-export function breaksOnReload(version: string | null, config: Readonly<Record<string, unknown>>): boolean {
-  return 'dns' in config && ISSUES.some((issue) => issue.when === 'dns' && affects(issue, version ?? ''));
+/** Whether a reload may corrupt a setting of this engine. An unknown version may have any of the bugs. */
+export function breaksOnReload(version: string | null, isSet: (key: string) => boolean): boolean {
+  return ISSUES.some((issue) => issue.key !== undefined && isSet(issue.key) && (!version || affects(issue, version)));
 }
 
 /** Warnings for one host, whose role and peers are not known yet. `config` is its daemon.json. */
 export function hostEngineWarnings(version: string | null, config: Readonly<Record<string, unknown>>): string[] {
   if (version === null) return [];
-  const applies = ({ when }: EngineIssue): boolean => when !== 'peers' && (when !== 'dns' || 'dns' in config);
+  const applies = ({ when, key }: EngineIssue): boolean => when !== 'peers' && (key === undefined || key in config);
   return ISSUES.filter((issue) => affects(issue, version) && applies(issue)).map((issue) => {
     const fix = issue.when === 'host' ? '' : ` (fixed in ${fixedIn(issue, [version])})`;
     return `Docker Engine ${version}: ${issue.problem}${fix}`;

@@ -8,11 +8,12 @@ import { compareEngines } from './engine-numbers.ts';
 import type { EngineFacts, HostFacts } from './host-facts.ts';
 import type { EngineSpec } from './desired-state.ts';
 import { logDefaults } from './log-defaults.ts';
+import { alwaysAdmitsLoopback, INSECURE_REGISTRIES, withLoopbackRegistries } from './loopback-registries.ts';
 import { recordManagedKeys, withoutRemovedKeys } from './managed-keys.ts';
 
 export type ConfigVerdict =
   | { readonly do: 'keep' }
-  /** `keys` are the changed keys. `method` applies them to the engine, and is `start` if no engine is running. */
+  /** `keys` are the changed keys. `method` applies them to the engine, and is `start` if that can wait for its start. */
   | {
       readonly do: 'write';
       readonly text: string;
@@ -20,6 +21,8 @@ export type ConfigVerdict =
       /** The new content of daemon.json.belt. */
       readonly managed: Readonly<Record<string, unknown>>;
       readonly method: 'reload' | 'restart' | 'start';
+      /** The keys that are not written, because they require a restart. */
+      readonly waiting?: readonly string[];
     }
   /** The change requires a restart that the operator has not allowed. */
   | { readonly do: 'wait'; readonly keys: readonly string[] }
@@ -83,6 +86,7 @@ export function imageStoreWarnings(engine: EngineFacts, config: Readonly<Record<
 
 /** Whether Docker would refuse to init or join a swarm because of its firewall backend. */
 function blocksSwarm({ version }: EngineFacts, config: Readonly<Record<string, unknown>>): boolean {
+  if (compareEngines(version ?? '0', '29.10') >= 0) return false;
   const isAllowed = featureOf(config, 'swarm-nftables') === true && compareEngines(version ?? '29.6', '29.6') >= 0;
   return config['firewall-backend'] === 'nftables' && config['iptables'] !== false && !isAllowed;
 }
@@ -97,11 +101,12 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
   const current = engine.config ?? {};
   // engine_config may have changed between the machine's first boot and its first bootstrap.
   const kept = engine.isUnused ? {} : keptConfig(current, engine, spec);
-  const desired: Readonly<Record<string, unknown>> = {
+  const wanted: Readonly<Record<string, unknown>> = {
     ...kept,
     ...logDefaults(host, kept, spec.config ?? {}, { mayRestart }),
     ...spec.config,
   };
+  const desired = withLoopbackRegistries(wanted);
   if (current['live-restore'] === true && desired['live-restore'] !== false)
     return refuse(
       '/etc/docker/daemon.json enables live-restore, which is incompatible with swarm mode',
@@ -112,12 +117,10 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
       '/etc/docker/daemon.json sets firewall-backend to nftables, which is incompatible with swarm mode',
       cmd`${asRoot} sh -c ${'sed -i s/\\"nftables\\"/\\"iptables\\"/ /etc/docker/daemon.json && systemctl try-restart docker'}`,
     );
-  const keys = Object.keys({ ...desired, ...current }).filter((key) => !isDeepStrictEqual(current[key], desired[key]));
+  const keys = changedKeys(current, desired);
   if (keys.length === 0) return { do: 'keep' };
-  const flags = engine.running.flatMap((daemon) => (daemon.uid === 0 ? (daemon.flags ?? []) : []));
-  const conflicting = keys.filter((key) =>
-    [`--${key}`, ...(FLAG_ALIASES[key] ?? [])].some((flag) => flags.includes(flag)),
-  );
+  const flags = flagsOf(engine);
+  const conflicting = keys.filter((key) => isFlag(key, flags));
   if (conflicting.length > 0)
     return refuse(
       `${conflicting.join(', ')} is set both as a dockerd flag and in engine_config, so dockerd would fail to start. Remove the flag or the key`,
@@ -132,13 +135,38 @@ export function evaluateConfig(host: HostFacts, spec: EngineSpec, asRoot: Comman
       `Docker stores its images, volumes and Swarm state in ${root}, and would start empty with data-root ${String(desired['data-root'])}`,
       cmd`${asRoot} du -sh ${root}`,
     );
-  const method = applyMethod(engine, keys, current);
+  const method = applyMethod(engine, current, desired);
   // An empty engine has no container to interrupt, and could no longer move once it has joined.
-  if (method === 'restart' && !mayRestart && !movesRoot && !engine.isUnused) return { do: 'wait', keys };
+  if (method === 'restart' && !mayRestart && !movesRoot && !engine.isUnused)
+    return withoutRestart(engine, current, desired);
 
   const record = engine.isUnused ? {} : (engine.managed ?? {});
   const managed = spec.config === undefined ? record : recordManagedKeys(kept, record, spec.config);
-  return { do: 'write', text: `${JSON.stringify(desired, null, 2)}\n`, keys, managed, method };
+  return { do: 'write', text: textOf(desired), keys, managed, method };
+}
+
+type Config = Readonly<Record<string, unknown>>;
+
+const textOf = (config: Config): string => `${JSON.stringify(config, null, 2)}\n`;
+
+const changedKeys = (current: Config, desired: Config): string[] =>
+  Object.keys({ ...desired, ...current }).filter((key) => !isDeepStrictEqual(current[key], desired[key]));
+
+const flagsOf = ({ running }: EngineFacts): string[] =>
+  running.flatMap((daemon) => (daemon.uid === 0 ? (daemon.flags ?? []) : []));
+
+const isFlag = (key: string, flags: readonly string[]): boolean =>
+  [`--${key}`, ...(FLAG_ALIASES[key] ?? [])].some((flag) => flags.includes(flag));
+
+/** Leaves the changes for a restart, except the loopback registries, without which no uploaded image can be pulled. */
+function withoutRestart(engine: EngineFacts, current: Config, desired: Config): ConfigVerdict {
+  const repaired = withLoopbackRegistries(current);
+  const waiting = changedKeys(repaired, desired);
+  const method = applyMethod(engine, current, repaired);
+  if (repaired === current || method === 'restart') return { do: 'wait', keys: changedKeys(current, desired) };
+
+  const managed = engine.managed ?? {};
+  return { do: 'write', text: textOf(repaired), keys: [INSECURE_REGISTRIES], managed, method, waiting };
 }
 
 /** If `engine_config` is omitted as a whole, its former keys keep their values. */
@@ -151,13 +179,16 @@ function keptConfig(
 }
 
 /** Returns the action that makes the engine apply the changed keys. */
-function applyMethod(
-  { running, version }: EngineFacts,
-  keys: readonly string[],
-  config: Readonly<Record<string, unknown>>,
-): 'start' | 'reload' | 'restart' {
+function applyMethod(engine: EngineFacts, current: Config, desired: Config): 'start' | 'reload' | 'restart' {
+  const { running, version } = engine;
   if (!running.some(({ uid }) => uid === 0)) return 'start';
-  return keys.every((key) => RELOADABLE_KEYS.has(key)) && !breaksOnReload(version, config) ? 'reload' : 'restart';
+  // The loopback registries only matter to this engine's successor.
+  if (alwaysAdmitsLoopback(version) && isDeepStrictEqual(withLoopbackRegistries(current), desired)) return 'start';
+
+  const flags = flagsOf(engine);
+  const isSet = (key: string): boolean => key in current || isFlag(key, flags);
+  const isReloadable = changedKeys(current, desired).every((key) => RELOADABLE_KEYS.has(key));
+  return isReloadable && !breaksOnReload(version, isSet) ? 'reload' : 'restart';
 }
 
 /** A snap has a separate configuration, which snap updates overwrite. */

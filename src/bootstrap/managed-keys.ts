@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import * as v from 'valibot';
 
 import { LOG_ROTATION } from '../machines/log-rotation.ts';
+import { INSECURE_REGISTRIES, LOOPBACK_REGISTRIES } from './loopback-registries.ts';
 
 type Config = Readonly<Record<string, unknown>>;
 
@@ -17,11 +18,18 @@ const RELOADED_DEFAULTS: Config = {
   labels: [],
   'live-restore': false,
   'max-concurrent-downloads': 3,
-  'insecure-registries': [],
+  [INSECURE_REGISTRIES]: LOOPBACK_REGISTRIES,
   'registry-mirrors': [],
 };
 
 const digestOf = (value: unknown): string => hash('sha256', JSON.stringify(value ?? null)).slice(0, 16);
+
+/** The digest covers the value in `engine_config`, without the loopback registries that belt adds to it. */
+function isUnedited(key: string, value: unknown, written: string): boolean {
+  if (written === digestOf(value)) return true;
+  if (key !== INSECURE_REGISTRIES || !Array.isArray(value)) return false;
+  return written === digestOf(value.filter((entry) => !LOOPBACK_REGISTRIES.includes(entry)));
+}
 
 function parse(record: Config | undefined): ManagedKeys {
   const { success, output } = v.safeParse(ManagedKeys, record);
@@ -31,7 +39,7 @@ function parse(record: Config | undefined): ManagedKeys {
 /** Returns `current` without belt's values of the keys that have left `wanted`. A value that was edited since stays. */
 export function withoutRemovedKeys(current: Config, record: Config | undefined, wanted: Config): Config {
   const removed = Object.entries(parse(record)).filter(
-    ([key, { written }]) => !Object.hasOwn(wanted, key) && written === digestOf(current[key]),
+    ([key, { written }]) => !Object.hasOwn(wanted, key) && isUnedited(key, current[key], written),
   );
 
   const config = { ...current };

@@ -194,6 +194,7 @@ function diskBlockers(
 export function skippedConfigKeys({ host }: Facts, desired: DesiredState): readonly string[] {
   if (host === null) return [];
   const config = evaluateConfig(host, desired.engine, desired.asRoot, desired.mayRestart);
+  if (config.do === 'write') return config.waiting ?? [];
   return config.do === 'wait' ? config.keys : [];
 }
 

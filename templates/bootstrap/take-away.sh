@@ -2,6 +2,8 @@
 config={{config}}
 cluster={{cluster}}
 belt=/var/lib/belt
+reloads={{reloads}}
+fail() { echo "$1" >&2; exit 1; }
 owner=$(sed -n 's/^ "clusterId": "\(.*\)",$/\1/p' /etc/belt/agent.json 2>/dev/null)
 if [ -n "$owner" ] && [ "$owner" != "$cluster" ]; then
   echo 'the agent belongs to another cluster, so it stays installed' >&2
@@ -9,7 +11,11 @@ if [ -n "$owner" ] && [ "$owner" != "$cluster" ]; then
 fi
 systemctl disable -q --now belt-agent.service 2>/dev/null
 # Leave Docker's swarm if the agent could not do so.
-if [ -e "$belt/node.json" ] && [ "$(docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)" != inactive ]; then docker swarm leave --force >/dev/null 2>&1; fi
+swarm_state() { docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null; }
+if [ -e "$belt/node.json" ] && [ "$(swarm_state)" != inactive ] && ! error=$(docker swarm leave --force 2>&1); then
+  # A broken engine must not prevent the removal of its host.
+  [ "$(swarm_state)" != active ] || fail "Docker is still in the swarm: $error"
+fi
 [ ! -x /opt/belt/mesh ] || /opt/belt/mesh clear 2>/dev/null
 systemctl disable -q --now belt-mesh.service 2>/dev/null
 ip link delete dev belt0 2>/dev/null
@@ -18,7 +24,7 @@ nft delete table inet belt 2>/dev/null
 case $config in
   remove) rm -f /etc/docker/daemon.json ;;
   write) cat >/etc/docker/daemon.json.new && mv -f /etc/docker/daemon.json.new /etc/docker/daemon.json ;;
-esac
+esac || fail 'failed to restore /etc/docker/daemon.json'
 # Restore the host name if belt changed it.
 if [ -s "$belt/hostname.before" ]; then
   read -r name <"$belt/hostname.before"
@@ -31,6 +37,6 @@ rm -rf /opt/belt /etc/belt "$belt" /var/cache/belt /etc/systemd/system/belt-agen
   /etc/apt/apt.conf.d/52belt-engine /var/cache/belt-restic /etc/docker/daemon.json.belt
 rmdir /etc/systemd/system/docker.service.d 2>/dev/null
 systemctl daemon-reload 2>/dev/null
-[ "$config" = keep ] || systemctl reload docker.service 2>/dev/null
+[ -z "$reloads" ] || systemctl reload docker.service 2>/dev/null
 sysctl -q --system >/dev/null 2>&1
-exit 0
+[ ! -e "$belt/pki" ] || fail "failed to remove the keys in $belt/pki"

@@ -12,6 +12,7 @@ const file = (config: unknown): string =>
 const MIRROR = { 'registry-mirrors': ['https://mirror.example'] };
 const LOGS = { 'log-driver': 'local', 'log-opts': { 'max-size': '50m' } };
 const ROTATION = '"log-opts":{"max-size":"20m","max-file":"5"}';
+const POOLS = { 'default-address-pools': [{ base: '10.200.0.0/16', size: 24 }] };
 const SNAP = 'daemon 0 /snap/docker/2915/bin/dockerd';
 
 function evaluate(lines: readonly string[], config: Record<string, unknown> | undefined, mayRestart = false): string {
@@ -33,7 +34,11 @@ test.each([
   ['29.1.3', { dns: ['10.0.0.2'] }, /^wait for registry-mirrors/],
   ['29.1.3', {}, /^reload/],
   ['29.3.0', { dns: ['10.0.0.2'] }, /^reload/],
-])('engine %s with %j is reloaded only if that keeps its name servers', (version, existing, verdict) => {
+  ['26.1.5', POOLS, /^reload/],
+  ['27.0.1', POOLS, /^wait for registry-mirrors/],
+  ['29.8.1', POOLS, /^wait for registry-mirrors/],
+  ['29.8.2', POOLS, /^reload/],
+])('engine %s with %j is reloaded only if that keeps its settings', (version, existing, verdict) => {
   expect(evaluate([`engine-version Docker version ${version}`, ...DOCKER_IO, file(existing)], MIRROR)).toMatch(verdict);
 });
 
@@ -44,6 +49,8 @@ test.each([
   ['29.7.2', NFTABLES, /incompatible with swarm mode/],
   ['29.1.3', { ...NFTABLES, features: { 'swarm-nftables': true } }, /incompatible with swarm mode/],
   ['29.7.2', { ...NFTABLES, features: { 'swarm-nftables': true } }, /^keep$/],
+  ['29.9.3', NFTABLES, /incompatible with swarm mode/],
+  ['29.10.0', NFTABLES, /^keep$/],
   ['29.1.3', { ...NFTABLES, iptables: false }, /^keep$/],
   ['29.1.3', { 'firewall-backend': 'iptables', features: null }, /^keep$/],
 ])('engine %s with the firewall backend of %j', (version, existing, verdict) => {

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 
 import type { Bootstrapped } from '../../bootstrap/bootstrap-machine.ts';
 import { type BeltError, failureIn, isBeltError, type Outcome } from '../../errors.ts';
+import { usesOwnServers } from '../../machines/driver-traits.ts';
 import { outcomeError, throwFailure } from '../../machines/outcome-error.ts';
 import type { Wait } from '../../planning/groups/observed-state.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
@@ -61,6 +62,8 @@ interface Comparison {
   readonly sourceWaits: readonly Wait[];
   /** When the newest node joined. */
   readonly joinedAt: string | undefined;
+  /** Whether every node that may have lacked the loopback registries was compared. */
+  readonly hasLoopback: boolean;
 }
 
 async function runSteps(
@@ -114,20 +117,30 @@ async function checksNewNodes(ws: Workspace): Promise<boolean> {
   return (await ws.settings()).top.engine_config !== undefined && existsSync(ws.cluster().files.sshKey);
 }
 
+/** Whether a daemon.json may list insecure registries: from an earlier `engine_config`, or from the server's owner. */
+function mayListRegistries(ws: Workspace, wasConfigured: boolean): boolean {
+  const { files, state } = ws.cluster();
+  const hasOwnServers = Object.values(state.machines).some(({ driver }) => usesOwnServers(driver));
+  return (wasConfigured || hasOwnServers) && existsSync(files.sshKey);
+}
+
 /** Null if the nodes had these settings when they were last compared, and no new node may lack them. */
 async function compare(ws: Workspace, swarm: Swarm): Promise<Comparison | null> {
-  const { digest, joinedAt: comparedUntil = '' } = await machineSettingsRecord.value(swarm);
+  const { digest, joinedAt: comparedUntil = '', hasLoopback = false } = await machineSettingsRecord.value(swarm);
   const isChanged = digest !== (await digestOf(ws));
   const checksNew = await checksNewNodes(ws);
-  if (!isChanged && !checksNew) return null;
+  const checksLoopback = !hasLoopback && mayListRegistries(ws, comparedUntil !== '');
+  if (!isChanged && !checksNew && !checksLoopback) return null;
 
   const { nodes: all } = await swarm.cluster('cluster.nodes', {});
   const joined = checksNew ? all.filter((node) => node.engine === 'docker' && node.joinedAt > comparedUntil) : [];
-  if (!isChanged && joined.length === 0) return null;
+  const unrepaired = checksLoopback ? all.filter(({ engine }) => engine === 'docker') : [];
+  const configured = [...new Set([...joined, ...unrepaired.filter(isAgentReady)])];
+  if (!isChanged && configured.length === 0) return null;
 
-  const nodes = isChanged ? all : joined;
+  const nodes = isChanged ? all : configured;
   const steps = isChanged ? await stepsSince(ws, digest) : [];
-  const allSteps = joined.length > 0 ? [...new Set([...steps, 'engine-config'])] : steps;
+  const allSteps = configured.length > 0 ? [...new Set([...steps, 'engine-config'])] : steps;
 
   const ready = nodes.filter(isAgentReady).map(({ name }) => name);
   const engines = nodes.flatMap((node) => (isAgentReady(node) && node.engine === 'docker' ? node.name : []));
@@ -140,6 +153,7 @@ async function compare(ws: Workspace, swarm: Swarm): Promise<Comparison | null> 
       .map(({ joinedAt }) => joinedAt)
       .sort()
       .at(-1),
+    hasLoopback: hasLoopback || (existsSync(ws.cluster().files.sshKey) && unrepaired.every(isAgentReady)),
   };
 }
 
@@ -223,7 +237,8 @@ export async function applyMachineSettings(ws: Workspace, swarm: Swarm): Promise
 
   if (waitsOf(comparison).length > 0) return;
   const digest = await digestOf(ws);
-  await machineSettingsRecord.update(swarm, () => ({ digest, joinedAt: comparison.joinedAt }));
+  const { joinedAt, hasLoopback } = comparison;
+  await machineSettingsRecord.update(swarm, () => ({ digest, joinedAt, hasLoopback }));
 }
 
 export async function remainingSettings(ws: Workspace): Promise<readonly Wait[]> {

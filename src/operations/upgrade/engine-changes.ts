@@ -1,7 +1,10 @@
 /** Plans and installs Docker Engine version changes. */
+import { alwaysAdmitsLoopback } from '../../bootstrap/loopback-registries.ts';
 import { runAll } from '../../concurrency/run-all.ts';
 import { BeltError, type Outcome, cmd } from '../../errors.ts';
 import type { Machine } from '../../machines/machine.ts';
+import { throwFailure } from '../../machines/outcome-error.ts';
+import { bootstrapAll } from '../../swarm/client/operations.ts';
 import { engineOffer, type EngineSource, installEngine } from '../../swarm/upgrade/engine-packages.ts';
 import { chooseVersion, compareEngines, type EngineOffer, withoutEpoch } from '../../swarm/upgrade/engine-version.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
@@ -45,6 +48,7 @@ export async function engineChanges(
     const isInstalled = replaces.length === 0 && version === offer.installed;
     if (isInstalled && compareEngines(version, offer.running) === 0 && offer.needsPatch !== true) continue;
     if (offer.held && !isInstalled) throw heldPackageError(name, offer);
+    if (offer.hasRegistryFlags && !alwaysAdmitsLoopback(version)) throw registryFlagsError(name, version);
     const isDowngrade = compareEngines(version, offer.installed) < 0;
     changes.set(name, { package: offer.package ?? '', version, isDowngrade, replaces });
   }
@@ -66,6 +70,18 @@ function heldPackageError(machine: string, { package: name }: EngineOffer): Belt
   });
 }
 
+/** belt cannot repair this in daemon.json, because dockerd rejects a key that is also a flag. */
+function registryFlagsError(machine: string, version: string): BeltError {
+  const message = `With the --insecure-registry flags of dockerd on ${machine}, Docker Engine ${withoutEpoch(version)} could not pull uploaded images`;
+  return new BeltError('refused', message, {
+    machine,
+    hint: {
+      commands: [cmd`belt exec ${machine} -- systemctl cat docker.service`],
+      text: 'Add --insecure-registry 127.0.0.0/8 to the flags, and restart Docker.',
+    },
+  });
+}
+
 /** Installs the changes concurrently, and verifies the version of each running daemon. */
 export function changeEngines(
   access: SwarmAccess,
@@ -76,6 +92,10 @@ export function changeEngines(
   const change = async (machine: Machine): Promise<void> => {
     const wanted = changes.get(machine.name);
     if (wanted === undefined) return;
+    // The new engine must start with a daemon.json that admits the image store.
+    if (!alwaysAdmitsLoopback(wanted.version))
+      throwFailure(await bootstrapAll(access, [machine], { only: ['engine-config'] }, () => undefined));
+
     const running = await installEngine(access, machine, wanted);
     if (compareEngines(running, wanted.version) !== 0)
       throw new BeltError(

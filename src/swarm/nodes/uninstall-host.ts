@@ -1,4 +1,5 @@
 /** Uninstalls belt completely from a host that belt did not create. The host's own workloads keep running. */
+import { breaksOnReload } from '../../bootstrap/engine-issues.ts';
 import { asRoot } from '../../bootstrap/login.ts';
 import { revertManagedKeys } from '../../bootstrap/revert-config.ts';
 import { runAll } from '../../concurrency/run-all.ts';
@@ -39,7 +40,8 @@ async function uninstallFromHost({ cluster, connections, signal, swarm }: SwarmA
     .slice(-4)
     .map((part) => Buffer.from(part, 'base64').toString());
   const config = revertManagedKeys({ now, before, ours });
-  const script = renderShell('bootstrap/take-away.sh', { config: config.do, cluster: cluster.id });
+  const reloads = config.do !== 'keep' && !breaksOnReload(null, (key) => now.includes(`"${key}"`)) ? 'yes' : '';
+  const script = renderShell('bootstrap/take-away.sh', { config: config.do, cluster: cluster.id, reloads });
   const { code, stderr } = await run(script, config.do === 'write' ? config.text : '');
   if (code !== 0)
     throw new BeltError(

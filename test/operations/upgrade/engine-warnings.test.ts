@@ -39,7 +39,8 @@ test.each([
   [{ mg0: '26.1.5', node1: '29.1.3' }, [overlay('node1', '29.2.1'), DROPS, NAMES]],
   [{ mg0: '29.4.3', node1: '29.2.0' }, [CRASH, overlay('node1', '29.2.1'), NAMES]],
   [{ mg0: '29.5.0', node1: '29.2.1' }, [NAMES]],
-  [{ mg0: '29.8.0', node1: '29.8.0' }, []],
+  [{ mg0: '29.8.0', node1: '29.8.2' }, [expect.stringMatching(/unreachable on overlay.*fixed in 29.9.0/)]],
+  [{ mg0: '29.9.0', node1: '29.10.2' }, []],
   [{ mg0: '29.6.2' }, [expect.stringMatching(/refuses the login/)]],
   [{ mg0: '29.0.0' }, [DROPS, expect.stringMatching(/bridge networks/)]],
   [{ mg0: '28.2.2', node1: '25.0.14' }, []],
@@ -63,8 +64,8 @@ test('a Docker without quorum neither blocks nor fails the report', async () => 
 });
 
 test.each([
-  [{ mg0: '26.1.5', node1: '26.1.5' }, '5:29.8.0-1~debian.13~trixie', []],
-  [{ mg0: '29.1.3', node1: '29.1.3' }, '5:29.8.0-1~ubuntu', [expect.stringMatching(/until every node is upgraded/)]],
+  [{ mg0: '26.1.5', node1: '26.1.5' }, '5:29.10.2-1~debian.13~trixie', []],
+  [{ mg0: '29.1.3', node1: '29.1.3' }, '5:29.10.2-1~ubuntu', [expect.stringMatching(/until every node is upgraded/)]],
   [{ mg0: '29.1.3' }, '5:29.5.2-1~ubuntu', []],
   [{ mg0: '29.5.2' }, '5:28.5.2-1~ubuntu', [expect.stringMatching(/containerd image store.*mg0/)]],
   [{ mg0: '28.5.2' }, '29.1.3-0ubuntu3~24.04.2', [CRASH, DROPS]],
