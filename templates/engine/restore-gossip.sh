@@ -11,7 +11,8 @@ await_gossip() {
   done
   return 1
 }
-[ "$(swarm_info '{{.Swarm.ControlAvailable}}')" = true ] || exit 0
+is_manager=$(swarm_info '{{.Swarm.ControlAvailable}}') || fail 'Docker is not responding'
+[ "$is_manager" = true ] || exit 0
 await_gossip 5 && exit 0
 
 # Without a leader, Docker reports no cluster ID and no autolock, and would not start its tasks again.

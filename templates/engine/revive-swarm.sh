@@ -12,13 +12,16 @@ if [ ! -d "$saved" ] && [ ! -e "$swarm/belt-late" ]; then
 fi
 systemctl stop docker.socket docker 2>/dev/null
 if [ ! -d "$saved" ]; then
-  touch "$swarm/belt-late"
-  mv "$swarm" "$saved"
+  # The directory is removed below, so it must have been moved.
+  if ! touch "$swarm/belt-late" || ! mv "$swarm" "$saved"; then
+    systemctl start docker
+    fail 'failed to move the Swarm state aside'
+  fi
 fi
 systemctl reset-failed docker.service docker.socket 2>/dev/null
 systemctl start docker || fail 'Docker failed to start without Swarm state'
 rm -rf "$swarm"
-mv "$saved" "$swarm"
+mv -T "$saved" "$swarm" || fail "failed to move the Swarm state back from $saved"
 # Reuse the engine's previous addresses.
 state_field() { sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p" "$swarm/docker-state.json"; }
 set -- --advertise-addr "$(state_field AdvertiseAddr)"

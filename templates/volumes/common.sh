@@ -44,19 +44,25 @@ is_external() { has_disk "$1" || [ -L "$(home "$1")/_data" ] || mountpoint -q "$
 mount_points() { cut -d ' ' -f 5 "/proc/$1/mountinfo" | sed 's/\\040/ /g; s/\\011/\t/g; s/\\134/\\/g'; }
 mounts_below() { mount_points self | P=$1/ awk 'index($0, ENVIRON["P"]) == 1'; }
 
+# has_entry PATH TEST...: a directory that cannot be read must not look empty.
+has_entry() (
+  [ -e "$1" ] || exit 1
+  entry=$(find "$@" -print -quit 2>/dev/null) || exit 0
+  [ -n "$entry" ]
+)
 # has_own_data PATH: a new file system, the directories that lead to one, and an interrupted restore do not count.
 has_own_data() {
   [ ! -e "$1/.belt-incoming.moving" ] || return 1
   [ ! -f "$1" ] || return 0
   if [ -n "$(mounts_below "$1")" ]; then
-    [ -n "$(find "$1/" ! -type d -print -quit 2>/dev/null)" ]
+    has_entry "$1/" ! -type d
   else
-    [ -n "$(find "$1/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.belt-incoming*' -print -quit 2>/dev/null)" ]
+    has_entry "$1/" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name '.belt-incoming*'
   fi
 }
 has_data() {
   if is_external "$1"; then has_own_data "$(data_of "$1")"; return; fi
-  [ -f "$(data_of "$1")" ] || [ -n "$(find "$(data_of "$1")" -mindepth 1 -print -quit 2>/dev/null)" ]
+  [ -f "$(data_of "$1")" ] || has_entry "$(data_of "$1")" -mindepth 1
 }
 empty_mark() { echo "$root/belt-empty-$(key_of "$1")"; }
 incoming() {
@@ -108,7 +114,8 @@ users_of() {
         [ -z "$ids" ] || docker inspect --format \
           '{{$id := .Id}}{{range .Mounts}}{{if .RW}}{{printf "%.12s %s\n" $id .Source}}{{end -}}{{end -}}' $ids 2>/dev/null |
           within "$one"
-        names=$(docker volume ls -q | xargs -r docker volume inspect --format '{{.Name}} {{index .Options "device"}}' 2>/dev/null |
+        names=$(docker volume ls -q) || echo unknown
+        names=$(printf %s "$names" | xargs -r docker volume inspect --format '{{.Name}} {{index .Options "device"}}' 2>/dev/null |
           within "$one") ;;
       *) names=$one ;;
     esac

@@ -184,10 +184,10 @@ async function revoke(
   for (const name of names) swarm.cache.shutOutOperator(name, ws.ports.now());
 
   const unnotified = await swarm.tellRevoked();
-  if (unnotified.length > 0)
+  if (unnotified === null || unnotified.length > 0)
     ws.tell(
       'revocation_unheard',
-      `Failed to reach ${compressNames(unnotified)}. Machines outside the swarm accept the revoked certificate until belt next contacts them.`,
+      `Failed to reach ${unnotified === null ? 'the managers' : compressNames(unnotified)}. Machines outside the swarm accept the revoked certificate until belt next contacts them.`,
     );
 
   await requireSaved(

@@ -65,8 +65,9 @@ async function foreignContents(swarm: Swarm, clusterCreatedAt: string): Promise<
   }
   let contents = '';
   for (const kind of ['services', 'secrets', 'configs']) {
-    const objects = await readList(swarm, `/${kind}`, Named).catch(() => []);
-    if (objects.length > 0) contents += `, its ${kind} (${listSome(objects.map(({ Spec }) => Spec.Name))})`;
+    const objects = await readList(swarm, `/${kind}`, Named).catch(failureIn);
+    if (isBeltError(objects)) contents += `, any ${kind} that it has`;
+    else if (objects.length > 0) contents += `, its ${kind} (${listSome(objects.map(({ Spec }) => Spec.Name))})`;
   }
   return contents;
 }

@@ -1,5 +1,5 @@
 /** Probes every planned network flow from the cluster's machines. */
-import { failureIn, isBeltError } from '../../errors.ts';
+import { failureIn, isBeltError, NO_SWARM, withConsequence } from '../../errors.ts';
 import { planLeavingProbes, planProbes, withoutSecondaryFailures } from '../../planning/network/probes.ts';
 import { checkNetwork, type CheckReport } from '../../swarm/network/network-check.ts';
 import { readNetwork } from '../../swarm/network/read-network.ts';
@@ -45,7 +45,9 @@ export async function checkFlows(ws: WorkspaceView): Promise<FlowReport> {
   const { places, plan } = await planCluster(ws, cluster.state);
   const { rules, peerings } = networkSettings(await ws.settings());
   return withSwarm(ws, cluster, async (swarm) => {
-    const nodeAddresses = plan.kind === 'mesh' ? await meshAddresses(swarm) : undefined;
+    // Without the managers, the other flows are still probed, because they may show the cause.
+    const addresses = plan.kind === 'mesh' ? await meshAddresses(swarm).catch(failureIn) : undefined;
+    const nodeAddresses = isBeltError(addresses) ? undefined : addresses;
     const { mtu } = await readNetwork(swarm, plan, ws.signal);
     const isLeaving = plan.kind === 'mesh' && (await isLeavingMesh(swarm));
     const leaving = new Set(isLeaving ? planLeavingProbes(places, peerings, rules.dataPathPort, mtu.path) : []);
@@ -68,7 +70,7 @@ export async function checkFlows(ws: WorkspaceView): Promise<FlowReport> {
     );
     const closed = closedPortsIn(swarm, results);
     const senders = names.size - report.silent.length;
-    return {
+    const flows = {
       results,
       silent: [...report.silent, ...others.silent],
       uncounted: report.uncounted,
@@ -76,6 +78,9 @@ export async function checkFlows(ws: WorkspaceView): Promise<FlowReport> {
       reached: senders + others.reached,
       opening: allOf((await readRemedies(ws, closed))(closed)),
     };
+    if (isBeltError(addresses) && addresses.reason !== NO_SWARM && hasPassed(flows))
+      throw withConsequence(addresses, 'The traffic inside the mesh was not checked.');
+    return flows;
   });
 }
 
@@ -84,13 +89,8 @@ async function isLeavingMesh(swarm: Pick<Swarm, 'cluster'>): Promise<boolean> {
   return !isBeltError(status) && status.network.phase === 'leaving';
 }
 
-/** Mesh addresses by node. Empty if the managers are unreachable; the other flows are still probed. */
+/** Mesh addresses by node. */
 async function meshAddresses(swarm: Pick<Swarm, 'cluster'>): Promise<Map<string, string>> {
-  try {
-    const { nodes } = await swarm.cluster('cluster.nodes', {});
-    return new Map(nodes.flatMap(({ name, nodeAddress }) => (nodeAddress === null ? [] : [[name, nodeAddress]])));
-  } catch (error) {
-    if (!isBeltError(error)) throw error;
-    return new Map();
-  }
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
+  return new Map(nodes.flatMap(({ name, nodeAddress }) => (nodeAddress === null ? [] : [[name, nodeAddress]])));
 }

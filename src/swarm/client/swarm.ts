@@ -445,15 +445,16 @@ export class Swarm {
 
   /**
    * {@link learnRevoked}, and every machine that is no node hears of it, as far as it answers: no manager tells those.
-   * Where our own certificate is what was revoked, others do it. Resolves with the machines that could not be told.
+   * Where our own certificate is what was revoked, others do it. Resolves with the machines that could not be told,
+   * or null if the managers did not answer.
    */
-  async tellRevoked(): Promise<string[]> {
+  async tellRevoked(): Promise<string[] | null> {
     let told: ReadonlySet<string>;
     try {
       await this.learnRevoked();
       told = new Set((await this.cluster('cluster.nodes', {})).nodes.map(({ name }) => name));
     } catch (error) {
-      if (isBeltError(error) && error.code !== 'interrupted') return [];
+      if (isBeltError(error) && error.code !== 'interrupted') return error.retryable ? null : [];
       throw error;
     }
     const bare = this.cache.bootstrapped.filter((name) => !told.has(name) && this.#options.machines.has(name));
