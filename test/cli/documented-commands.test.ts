@@ -86,7 +86,7 @@ test('the settings in the guides are valid in a cluster file', async () => {
   const checked = new Set();
   for (const page of globSync('docs/guides/*.md', { cwd: ROOT }))
     for (const [, language, body] of readFileSync(path.join(ROOT, page), 'utf8').matchAll(BLOCK)) {
-      const example = language === 'yaml' ? parse(body) : null;
+      const example = language === 'yaml' && !body.startsWith('#cloud-config') ? parse(body) : null;
       if (example === null || Object.keys(example).some((key) => OTHER_FORMATS.includes(key))) continue;
 
       const content = stringify({ ...example, groups: { ...GROUPS, ...example.groups } });

@@ -46,6 +46,7 @@ test('plan shows steps, machines and price, and creates nothing', async () => {
     'steps',
     'waits',
     'configuration',
+    'notices',
     'resources',
     'loadBalancers',
     'others',

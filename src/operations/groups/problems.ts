@@ -31,27 +31,22 @@ const failedJoin = (name: string, why: string): Problem => ({
   commands: [cmd`belt apply`],
 });
 
-const readHistory = async ({ swarm }: CheckContext): Promise<History> => (await GroupState.read(swarm)).current.history;
-
 /** The history keeps a failure until the next round, although the machine may have joined or been removed since. */
-const joinCheck: ProblemCheck = {
-  scopes: ['join'],
-  async run({ swarm, read }) {
-    const failures = Object.entries((await read(readHistory)).troubles).filter(([name]) => swarm.machine(name));
-    if (failures.length === 0) return { problems: [] };
+async function failedJoins({ swarm, read }: CheckContext, { troubles }: History): Promise<Problem[]> {
+  const failures = Object.entries(troubles).filter(([name]) => swarm.machine(name));
+  if (failures.length === 0) return [];
 
-    const nodes = new Set((await read(readNodeRows)).map(({ name }) => name));
-    return { problems: failures.flatMap(([name, { why }]) => (nodes.has(name) ? [] : failedJoin(name, why))) };
-  },
-};
+  const nodes = new Set((await read(readNodeRows)).map(({ name }) => name));
+  return failures.flatMap(([name, { why }]) => (nodes.has(name) ? [] : failedJoin(name, why)));
+}
 
 export const GROUP_CHECKS: readonly ProblemCheck[] = [
   {
-    scopes: ['group'],
-    async run({ read }) {
-      const { paused } = await read(readHistory);
-      return { problems: Object.entries(paused).map(([name, { why }]) => pausedGroup(name, why)) };
+    scopes: ['group', 'join'],
+    async run(context) {
+      const { history } = (await GroupState.read(context.swarm)).current;
+      const paused = Object.entries(history.paused).map(([name, { why }]) => pausedGroup(name, why));
+      return { problems: [...paused, ...(await failedJoins(context, history))] };
     },
   },
-  joinCheck,
 ];
