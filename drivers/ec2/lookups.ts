@@ -10,14 +10,21 @@ export const idFilter = (ids: readonly string[]): Sdk.Filter => ({
   Values: ids.map(withinRegion),
 });
 
-/** The wildcard patterns that together match every integer above `number`. A filter cannot compare or exclude. */
+/** A generation is a time in seconds since 1970. */
+const GENERATION_DIGITS = 10;
+
+/**
+ * The wildcard patterns that together match every generation above `number`. A filter cannot compare or exclude, and
+ * cannot require a length either, because `?` also matches no character.
+ */
 export function patternsAbove(number: number): string[] {
   const digits = String(number);
-  const patterns = [`${'?'.repeat(digits.length + 1)}*`];
+  if (digits.length !== GENERATION_DIGITS) return ['*'];
+
+  const patterns: string[] = [];
   for (let at = 0; at < digits.length; at += 1)
-    for (let digit = Number(digits[at]) + 1; digit <= 9; digit += 1)
-      patterns.push(`${digits.slice(0, at)}${digit}`.padEnd(digits.length, '?'));
-  return patterns;
+    for (let digit = Number(digits[at]) + 1; digit <= 9; digit += 1) patterns.push(`${digits.slice(0, at)}${digit}*`);
+  return patterns.length > 0 ? patterns : ['*'];
 }
 
 /** The additional filters of each request in a region. EC2 combines the filters of one request with "and". */

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 
 import { patternsAbove } from '../../drivers/ec2/lookups.ts';
+import { filtered } from '../fakes/ec2/query.ts';
 import { startGeneration } from '../../src/operations/lifecycle/start-generation.ts';
 import { noteGeneration } from '../../src/workspace/generation/note-generation.ts';
 import { SILENT } from '../../src/workspace/listener.ts';
@@ -115,8 +116,8 @@ test.concurrent.for(CLOUDS)('%s finds a successor and a replacement without a li
   expect((await own.belt('ls node7')).stdout).toMatch(/node7 .* active/);
 });
 
-test.for([1, 7, 9, 10, 199, 1_799_165_399])('the patterns above %i match exactly the higher numbers', (number) => {
-  const patterns = patternsAbove(number).map((one) => new RegExp(`^${one.replaceAll('?', '.').replace('*', '.*')}$`));
-  const others = [1, 2, number - 1, number, number + 1, number + 11, number * 2, number * 10];
-  for (const other of others) expect(patterns.some((one) => one.test(String(other)))).toBe(other > number);
+test.for([1, 1_799_165_399, 1_999_999_999, 4_000_000_000])('EC2 finds only the generations above %i', (number) => {
+  const generations = [1_000_000_000, 1_799_165_398, 1_799_165_399, 1_799_165_400, 2_000_000_000, 4_000_000_001];
+  const request = { Filter: [{ Name: 'tag:belt.generation', Value: patternsAbove(number) }] };
+  expect(filtered(generations, request, String)).toEqual(generations.filter((other) => other > number));
 });

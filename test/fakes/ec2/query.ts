@@ -10,14 +10,14 @@ export const texts = (form: Form | undefined): string[] =>
   listOf(form).filter((t): t is string => typeof t === 'string');
 export const tagSet = (tags: ReadonlyMap<string, string>): Xml => [...tags].map(([key, value]) => ({ key, value }));
 
-/** The items that every filter of the call matches; `read` gives a field by EC2's name for it. */
+/** The items that every filter of the call matches; `read` gives a field by EC2's name for it. `?` is optional. */
 export function filtered<T>(items: readonly T[], p: Params, read: (item: T, name: string) => string | undefined): T[] {
   const pattern = (v: string): RegExp =>
     new RegExp(
       `^${v
         .replace(/[.+^${}()|[\]\\]/g, '\\$&')
         .replaceAll('*', '.*')
-        .replaceAll('?', '.')}$`,
+        .replaceAll('?', '.?')}$`,
     );
   const filters = listOf(p['Filter']).map((f) => ({
     name: textOf(f, 'Name') ?? '',
