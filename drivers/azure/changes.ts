@@ -51,10 +51,13 @@ export function powerMachines(
     word: action === 'start' || action === 'reboot' ? 'active' : 'off',
     isMet: ({ power }) => POWER_GOALS[action].includes(power ?? ''),
     always: action === 'reboot',
-    submit(group, name) {
+    submit(group, name, before) {
       if (action === 'start') return vms.start(group, name, options).submitted();
       if (action === 'reboot') return vms.restart(group, name, options).submitted();
       if (action === 'stop') return vms.deallocate(group, name, options).submitted();
+      // Azure refuses `powerOff` during a deallocation, which waits five minutes for a hung guest.
+      if (before.power === 'deallocating')
+        return vms.deallocate(group, name, { ...options, forceDeallocate: true }).submitted();
       return vms.powerOff(group, name, { ...options, skipShutdown: true }).submitted();
     },
   };

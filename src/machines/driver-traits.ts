@@ -10,6 +10,10 @@ export interface DriverTraits {
   /** The most machines in one private network. */
   readonly networkLimit: number | null;
   readonly privateMtu: number;
+  /** The cloud refuses to cut the power while `stop` waits for the guest, but bills a machine until it is stopped. */
+  readonly stopBlocksKill: boolean;
+  /** How long the cloud waits for a hung guest even when it is asked to cut the power, ms. */
+  readonly killDelayMs: number;
   /** The regions to propose, in order of preference, given the driver's `region` option. */
   readonly proposedRegions: (region: string) => readonly string[];
 }
@@ -20,6 +24,8 @@ const DEFAULTS: DriverTraits = {
   addressScope: null,
   networkLimit: null,
   privateMtu: 1500,
+  stopBlocksKill: false,
+  killDelayMs: 0,
   // Simulated regions can have any name.
   proposedRegions: () => [...'abcdefghijklmnopqrstuvwxyz'],
 };
@@ -38,9 +44,17 @@ const OWN_TRAITS: Readonly<Record<string, Partial<DriverTraits>>> = {
   azure: {
     hasFirewalls: true,
     addressScope: 'region',
+    stopBlocksKill: true,
     proposedRegions: (region) => [1, 2, 3].map((zone) => `${region}/${zone}`),
   },
-  openstack: { hasFirewalls: true, addressScope: 'region', privateMtu: 1450, proposedRegions: () => ['RegionOne'] },
+  openstack: {
+    hasFirewalls: true,
+    addressScope: 'region',
+    privateMtu: 1450,
+    // Nova's default `shutdown_timeout`.
+    killDelayMs: 60_000,
+    proposedRegions: () => ['RegionOne'],
+  },
   hetzner: {
     hasFirewalls: true,
     addressScope: 'region',

@@ -103,7 +103,10 @@ export async function changeMachines<T>(
       if (change.isReached(one) && change.shouldRetry?.(one, error) !== true) outcomes.set(id, failed(id, error));
     }
     const open = acting.filter((id) => !outcomes.has(id));
-    await settle(cloud, open, change, refused, outcomes, signal);
+    const isBlocked = (id: string): boolean =>
+      change.targetState === 'off' && refused.has(id) && change.isBusy?.(found.get(id) as T) === true;
+    const blocked = new Map(open.filter(isBlocked).map((id) => [id, change]));
+    await settle(cloud, open, change, { refused, blocked }, outcomes, signal);
   }
   return { outcomes: ids.map((id) => outcomes.get(id) as Outcome), before: found };
 }
@@ -159,11 +162,34 @@ async function retryChange<T>(
   cloud: CloudView<T>,
   ids: readonly string[],
   found: ReadonlyMap<string, T>,
-  change: MachineChange<T>,
+  change: CloudRequest<T>,
   refused: Map<string, BeltError>,
 ): Promise<void> {
   for (const id of ids) refused.delete(id);
   for (const [id, error] of await requestChange(cloud, ids, found, change)) refused.set(id, error);
+}
+
+interface Refusals<T> {
+  readonly refused: Map<string, BeltError>;
+  /** The requests to power off that the cloud has refused while it was busy, for example with a shutdown. */
+  readonly blocked: Map<string, CloudRequest<T>>;
+}
+
+/** Repeats each blocked request once, when its machine is idle and still runs. Returns those machines. */
+async function repeatBlocked<T>(
+  cloud: CloudView<T>,
+  found: Found<T>,
+  change: MachineChange<T>,
+  { refused, blocked }: Refusals<T>,
+): Promise<Set<string>> {
+  const isDue = (machine: T | undefined): boolean =>
+    machine !== undefined && change.isBusy?.(machine) !== true && change.isReached?.(machine) !== true;
+  const due = [...blocked.keys()].filter((id) => isDue(found.get(id)));
+
+  for (const [request, ids] of Map.groupBy(due, (id) => blocked.get(id) ?? change))
+    await retryChange(cloud, ids, found, request, refused);
+  for (const id of due) blocked.delete(id);
+  return new Set(due);
 }
 
 /** Polls until all have converged. The observed state overrides a refusal, which may answer a retried request. */
@@ -171,7 +197,7 @@ async function settle<T>(
   cloud: CloudView<T>,
   acting: readonly string[],
   change: MachineChange<T>,
-  refused: Map<string, BeltError>,
+  { refused, blocked }: Refusals<T>,
   outcomes: Map<string, Outcome>,
   signal: AbortSignal,
 ): Promise<void> {
@@ -182,10 +208,13 @@ async function settle<T>(
   for (let poll = 0; waiting.length > 0; poll += 1) {
     const { found, regionError } = await cloud.fetch(waiting);
     const elapsedMs = cloud.pace.now() - start;
-    const seen = waiting.filter((id) => regionError?.(id) === undefined);
+    const repeated = await repeatBlocked(cloud, found, change, { refused, blocked });
+    const seen = waiting.filter((id) => regionError?.(id) === undefined && !repeated.has(id));
     for (const id of seen) {
       const outcome = evaluate(cloud, id, found.get(id), change, refused.get(id), idle, elapsedMs);
-      if (outcome !== null) outcomes.set(id, outcome);
+      if (outcome === null) continue;
+      outcomes.set(id, outcome);
+      blocked.delete(id);
     }
     waiting = waiting.filter((id) => !outcomes.has(id));
     const toRetry = seen.filter((id) => !outcomes.has(id) && needsRetry(found.get(id), change, refused.get(id)));
@@ -197,7 +226,7 @@ async function settle<T>(
       return;
     }
     if (escalation !== undefined && elapsedMs > escalation.afterMs) {
-      await requestChange(cloud, waiting, found, escalation);
+      for (const id of (await requestChange(cloud, waiting, found, escalation)).keys()) blocked.set(id, escalation);
       escalation = undefined;
     }
     await cloud.pace.sleep(pollDelayMs(poll, found.size, cloud.pollMs), signal);

@@ -88,6 +88,8 @@ export interface Settings {
   role: readonly string[];
   /** Operations that Azure accepts and then fails: `start`, `deallocate`, `poweroff`, `restart`, `resize`. */
   readonly failing: Set<string>;
+  /** The guests are hung, so Azure waits five minutes for each shutdown. */
+  ignoresShutdown: boolean;
   /** Addresses that fail a load balancer's probe. */
   readonly unhealthy: Set<string>;
 }
@@ -139,6 +141,7 @@ class AzureService implements FakeService {
       readsMarketplace: true,
       role: ['*'],
       failing: new Set(),
+      ignoresShutdown: false,
       unhealthy: new Set(),
     };
     this.sub = new Subscription(FAKE_SUBSCRIPTION, {
@@ -440,7 +443,7 @@ class AzureService implements FakeService {
         this.sub.operation(doneMs, () => found.failure, null),
       );
     }
-    if (action !== null && request.method === 'POST') return this.#act(found, action);
+    if (action !== null && request.method === 'POST') return this.#act(found, action, request);
     if (request.method === 'GET') {
       this.sub.spend(network ? 'networkRead' : 'getVm');
       return json(
@@ -579,12 +582,17 @@ class AzureService implements FakeService {
     return json(200, renderResource(this.sub, found, false));
   }
 
-  #act(found: Resource, action: string): FakeReply {
+  #act(found: Resource, action: string, { query }: FakeRequest): FakeReply {
     this.sub.spend('actVm');
     const [during, after] = POWER[action.toLowerCase()] ?? [];
     if (during === undefined || after === undefined)
       throw new ArmError(400, 'InvalidParameter', `the fake does not know ${action}`);
-    const doneMs = this.#begin(found, action.toLowerCase(), during, () => (found.power = after));
+
+    const isForced = ['skipShutdown', 'forceDeallocate'].some((name) => query.get(name) === 'true');
+    if (isForced && during === 'deallocating' && found.change?.power === during) found.change = null;
+    const waitsForGuest = this.settings.ignoresShutdown && found.power === 'running' && action !== 'start' && !isForced;
+    const delayMs = waitsForGuest ? GUEST_WAIT_MS : 0;
+    const doneMs = this.#begin(found, action.toLowerCase(), during, () => (found.power = after), delayMs);
     return this.#accepted(
       VM,
       202,
@@ -594,7 +602,7 @@ class AzureService implements FakeService {
   }
 
   /** Starts an operation on a machine and returns when it will end. `apply` runs then, unless the operation fails. */
-  #begin(vm: Resource, operation: string, power: string, apply: () => unknown): number {
+  #begin(vm: Resource, operation: string, power: string, apply: () => unknown, delayMs = 0): number {
     if (['Creating', 'Updating'].includes(provisioningState(this.sub, vm)))
       throw new ArmError(409, 'Conflict', 'Another operation is in progress on the resource.');
     const fails = this.settings.failing.has(operation);
@@ -603,7 +611,7 @@ class AzureService implements FakeService {
       vm.failure = fails ? NO_CAPACITY : null;
       if (!fails) apply();
     };
-    vm.change = { doneMs: this.sub.now() + this.sub.options.bootMs / 2, power, finish };
+    vm.change = { doneMs: this.sub.now() + delayMs + this.sub.options.bootMs / 2, power, finish };
     return vm.change.doneMs;
   }
 
@@ -667,6 +675,8 @@ const NO_CAPACITY = {
   code: 'AllocationFailed',
   message: 'Allocation failed. We do not have sufficient capacity for the requested VM size in this region.',
 };
+
+const GUEST_WAIT_MS = 300_000;
 
 /** The power state during an action, and after it. */
 const POWER: Readonly<Record<string, readonly [string, Resource['power']]>> = {

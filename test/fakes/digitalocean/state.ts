@@ -136,6 +136,8 @@ export class Account {
   readonly snapshots = new Map<string, Snapshot>();
   /** Types of actions that fail. */
   readonly failing = new Set<string>();
+  /** The guests are hung. A shutdown then locks its droplet for a while, and completes without an effect. */
+  ignoresShutdown = false;
   /** The regions in which actions and deletions do not end. */
   readonly frozenRegions = new Set<string>();
   readonly #effects = new Map<Action, () => void>();
@@ -235,15 +237,16 @@ export class Account {
   /** Starts an action. The droplet is locked until the action ends, and changes only then. */
   act(droplet: Droplet, type: string, apply: () => void): Action {
     const now = this.now();
+    const isIgnored = type === 'shutdown' && this.ignoresShutdown;
     const action: Action = {
       id: this.nextId(),
       type,
       resource: droplet.id,
       startedMs: now,
-      doneMs: now + this.options.bootMs / 2,
+      doneMs: now + (isIgnored ? 25_000 : this.options.bootMs / 2),
       fails: this.failing.has(type),
     };
-    if (!action.fails) this.#effects.set(action, apply);
+    if (!action.fails && !isIgnored) this.#effects.set(action, apply);
     droplet.busyUntilMs = action.doneMs;
     this.actions.set(action.id, action);
     return action;

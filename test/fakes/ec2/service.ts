@@ -45,6 +45,8 @@ export interface Settings {
   onlyRegion: string | null;
   /** The caller's IAM policy; null: an administrator. */
   policy: Policy | null;
+  /** The guests are hung, so a stop takes four minutes unless it skips the operating system's shutdown. */
+  ignoresShutdown: boolean;
 }
 
 /** For tests that count calls or read the fake's state between them: nothing lags, and pages are full. */
@@ -101,6 +103,7 @@ class Ec2Service implements FakeService {
       closedRegion: null,
       onlyRegion: null,
       policy: null,
+      ignoresShutdown: false,
     };
   }
 
@@ -338,7 +341,7 @@ function mustBe(region: Region, instances: readonly Instance[], states: readonly
 
 const power =
   (bucket: string, cost: string | null, target: Instance['target'], from: readonly string[]): Action =>
-  (region, p) => {
+  (region, p, { ignoresShutdown }) => {
     region.spend(bucket);
     const instances = instancesById(region, p);
     mustBe(region, instances, from);
@@ -353,7 +356,13 @@ const power =
       );
     if (cost !== null) region.spend(cost, instances.length);
     for (const i of instances) i.wasCut = textOf(p, 'SkipOsShutdown') === 'true';
-    return changes(region, instances, (i) => move(region, i, target));
+    return changes(region, instances, (i) => {
+      const wasRunning = region.state(i) === 'running';
+      move(region, i, target);
+      if (target !== 'stopped') return;
+      if (i.wasCut) i.arrivesMs = Math.min(i.arrivesMs, region.now() + region.options.bootMs);
+      else if (ignoresShutdown && wasRunning) i.arrivesMs += 240_000;
+    });
   };
 
 const ACTIONS: Record<string, Action> = {

@@ -265,7 +265,10 @@ export class FakeNova {
     const requireState = (...states: readonly string[]): void => {
       if (!states.includes(server.status)) refuse(`vm_state ${server.status.toLowerCase()}`);
     };
-    if (action === 'os-stop') return (requireState('ACTIVE'), begin('powering-off', 500, settle('SHUTOFF')));
+    if (action === 'os-stop') {
+      requireState('ACTIVE', 'ERROR');
+      return begin('powering-off', this.#settings.ignoresShutdown ? 62_000 : 500, settle('SHUTOFF'));
+    }
     const requiredStates = {
       'os-start': 'SHUTOFF',
       unpause: 'PAUSED',

@@ -56,6 +56,8 @@ export interface CloudSettings {
   flavors: readonly FakeFlavor[];
   /** Server actions that Nova accepts and then does not carry out, such as `os-start`. */
   readonly failing: Set<string>;
+  /** The guests are hung, so Nova cuts the power only after its `shutdown_timeout` of a minute. */
+  ignoresShutdown: boolean;
   /** vCPUs that the project may have; -1 means no limit. */
   cores: number;
   /** Maximum page size of a list. */

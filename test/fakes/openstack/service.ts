@@ -65,6 +65,7 @@ class OpenStackService implements FakeService {
     accessRules: null,
     flavors: FLAVORS,
     failing: new Set(),
+    ignoresShutdown: false,
     cores: -1,
     pageSize: 10,
     instances: 10_000,

@@ -37,6 +37,8 @@ export class PluginCloud {
   readonly machines = new Map<string, FakeMachine>();
   readonly disks = new PluginDisks(this.machines, () => this.#now());
   readonly requests: Request[] = [];
+  /** The guests are hung, so `stop` fails. */
+  ignoresShutdown = false;
   description: object = {
     protocol: 1,
     methods: ['sizes', 'power', 'resize', 'tag'],
@@ -123,6 +125,7 @@ done
     else if (machine === undefined) return [refusal('failed')];
     else if (method === 'tag') machine.tags = { ...machine.tags, ...request.tags };
     else if (method === 'resize') machine.size = size;
+    else if (action === 'stop' && this.ignoresShutdown) return [refusal('failed')];
     else machine.status = action === 'stop' || action === 'kill' ? 'off' : 'active';
     return [DONE];
   }
