@@ -32,6 +32,8 @@ export interface SwarmStatus {
   /** The backups of `belt backup`; null if there are none. `takenAt` is in ISO 8601 format. */
   readonly backups?: {
     readonly lastComplete: { readonly id: string; readonly takenAt: string } | null;
+    /** Whether belt has found the last complete backup. Null if there is none, or belt could not look. */
+    readonly found: boolean | null;
     readonly problem: string | null;
   } | null;
   /** Null if no node has an engine. */

@@ -20,10 +20,25 @@ import { readDataHistory } from '../../swarm/records/restores.ts';
 import { readPem } from '../../certs/authority.ts';
 import { BACKDATE_MS } from '../../certs/profiles.ts';
 import { readRoots } from '../../workspace/cluster-credentials.ts';
+import type { Presence } from '../../planning/volumes/backup-presence.ts';
+import { backupFinder, LOOK_MS, type RecordedBackup } from '../backup-store/find-recorded.ts';
+import { isStoreUrl } from '../backup-store/store-access.ts';
 import { readRetired } from '../backup-store/backup-trust.ts';
 
 export const readBackups = ({ swarm }: CheckContext): ReturnType<typeof requestVisibleBackups> =>
   requestVisibleBackups(swarm);
+
+/** Null if belt does not look. A bucket bills each request, so the checks that repeat by themselves leave it out. */
+function lookFor({ ws, isThorough, explains }: CheckContext, backup: RecordedBackup): Promise<Presence | null> {
+  if (!isThorough && !explains && isStoreUrl(backup.to ?? '')) return Promise.resolve(null);
+  return backupFinder(ws, isThorough ? LOOK_MS.thorough : LOOK_MS.quick)(backup);
+}
+
+/** Whether the last complete backup still exists. Null if there is none, or belt does not look. */
+export async function readBackupPresence(context: CheckContext): Promise<Presence | null> {
+  const last = (await context.read(readBackups))?.lastComplete;
+  return last == null ? null : lookFor(context, last);
+}
 
 const readOld = ({ swarm, status }: CheckContext): ReturnType<typeof readOldSchedule> => readOldSchedule(swarm, status);
 
@@ -33,7 +48,8 @@ const requiresBackup = ({ source, isReadOnly, isOnNetwork, skipsBackup }: DataMo
 /** Services store data, and no backup of data has been taken or scheduled. */
 const missingBackupCheck: ProblemCheck = {
   scopes: ['backup/none'],
-  async run({ swarm, read }) {
+  async run(context) {
+    const { swarm, read } = context;
     const state = await read(readBackups);
     // A schedule or a running backup has not saved anything yet.
     if (state !== null) return { problems: [], unknown: state.last === null ? ['backup/none'] : [] };
@@ -46,10 +62,37 @@ const missingBackupCheck: ProblemCheck = {
       .map(({ name }) => name);
     if (names.length === 0) return { problems: [] };
 
-    const { last } = await readVolumeBackups(swarm);
-    if (last.length > 0 || (await read(readClusterRestore))) return { problems: [] };
+    const [archive] = (await readVolumeBackups(swarm)).last;
+    const presence = archive === undefined ? 'missing' : (await lookFor(context, archive))?.state;
+    if (presence === 'found') return { problems: [] };
+    if (presence !== 'missing') return { problems: [], unknown: ['backup/none'] };
+    if (await read(readClusterRestore)) return { problems: [] };
+
     const problem = warning('backup/none', `The data of ${listSome(names)} has no backup`, cmd`belt backup create`);
     return { problems: [problem] };
+  },
+};
+
+const DELETED = 'backup/missing';
+
+const deletedBackupCheck: ProblemCheck = {
+  scopes: [DELETED],
+  async run({ read, isThorough }) {
+    const state = await read(readBackups);
+    if (state?.lastComplete == null) return { problems: [] };
+
+    const { id, to } = state.lastComplete;
+    const presence = await read(readBackupPresence);
+    if (presence === null) return { problems: [], unknown: [DELETED] };
+    if (presence.state === 'unknown') {
+      // The managers read the schedule's destination at each run, and report a failure.
+      const isWatched = presence.lacksAccess && state.schedule?.entry.to === to;
+      const unchecked = isThorough && !isWatched ? [`Failed to look for backup ${id}: ${presence.why}`] : [];
+      return { problems: [], unknown: [DELETED], unchecked };
+    }
+
+    const message = `The last complete backup (${id}) is no longer in ${to}`;
+    return { problems: presence.state === 'found' ? [] : [warning(DELETED, message, cmd`belt backup create`)] };
   },
 };
 
@@ -106,6 +149,7 @@ const retiredCaCheck: ProblemCheck = {
 
 export const BACKUP_CHECKS: readonly ProblemCheck[] = [
   missingBackupCheck,
+  deletedBackupCheck,
   staleBackupCheck,
   undoneCheck,
   retiredCaCheck,

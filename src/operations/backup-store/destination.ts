@@ -9,7 +9,7 @@ import { replaceFileSync } from '../../files/atomic-file.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
 import { noBackups } from '../../planning/backups/choose.ts';
-import { clusterExists, LOST_FOLDER } from '../../state/cluster.ts';
+import { clusterExists, clusterFiles, LOST_FOLDER } from '../../state/cluster.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
 import { keyIdOf, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
 import { clusterFolderName, type DestinationOwner, readOwner } from '../../swarm/backups/ownership.ts';
@@ -34,7 +34,7 @@ import { operatorKeys } from '../../planning/members/members.ts';
 import { readStoreFile } from '../../state/store-file.ts';
 
 export interface DestinationChoice extends StoreChoice {
-  /** A directory or `s3://` URL. Default: that of the schedule, or else the last one used. */
+  /** A directory or `s3://` URL. Default: that of the schedule, or else the last one used, or else the store's. */
   readonly location?: string | undefined;
   /** The key file. Default: the cluster's own. */
   readonly identity?: string | undefined;
@@ -62,6 +62,14 @@ const Remembered = v.object({ version: v.literal(1), to: v.string(), earlier: v.
 const rememberedFile = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backup-destination.json');
 export const ownDirectory = (ws: WorkspaceView): string => path.join(ws.cluster().files.folder, 'backups');
 const WRAPPED_KEYS_MAX = 64;
+
+/** Whether a directory is inside this or a colleague's `.belt/`. */
+export const isInBeltFolder = (ws: WorkspaceView, to: string): boolean =>
+  !isStoreUrl(to) && (to.startsWith(ws.home.folder + path.sep) || to.split(/[/\\]/).includes('.belt'));
+
+/** The location of the cluster's store, or undefined. With a store, `.belt/` is only a cache. */
+const storeLocation = (ws: WorkspaceView): string | undefined =>
+  readStoreFile(clusterFiles(ws.home, ws.clusterName))?.to;
 
 function readRemembered(ws: WorkspaceView): v.InferOutput<typeof Remembered> | null {
   const file = rememberedFile(ws);
@@ -102,7 +110,7 @@ export function destinationClaims(ws: WorkspaceView): FileClaim[] {
   const { to, endpoint = null, region = '' } = shared;
   const { files } = ws.cluster();
   if (isStoreUrl(to)) return placeClaims(files, [{ to, endpoint, region, nodes: [] }]);
-  if (to === rememberedLocation(ws)) return [];
+  if (to === rememberedLocation(ws) || to === storeLocation(ws)) return [];
 
   // Stored approvals were hashed with this name.
   const hash = claimHash(files.folder, 'backups.to', to);
@@ -110,11 +118,36 @@ export function destinationClaims(ws: WorkspaceView): FileClaim[] {
   return [{ key: DESTINATION_FACT, place: 'Shared setting', first: 'ask', does, hash }];
 }
 
-/** The schedule's destination, or else the last one that any operator used. */
-async function defaultDestination(ws: WorkspaceView): Promise<SharedDestination | undefined> {
+/**
+ * The named destination, or else the schedule's, the last one that any operator used, or the cluster's own. With a
+ * store, no new backup goes into a cache, but the backups that are there already can be read.
+ */
+async function chooseDestination(
+  ws: WorkspaceView,
+  { location }: DestinationChoice,
+  { isWriting }: { readonly isWriting: boolean },
+): Promise<{ readonly to: string; readonly shared?: SharedDestination }> {
+  const store = storeLocation(ws);
+  const isUsable = (to: string): boolean =>
+    !isWriting || store === undefined || to.startsWith(store) || !isInBeltFolder(ws, to);
+
+  if (location !== undefined) {
+    const to = resolveLocation(ws, location);
+    if (isUsable(to)) return { to };
+    throw new BeltError('usage', `Cannot back up to ${to}: with a store, that folder is only a cache`, {
+      hint: 'Specify another destination, or omit --to to back up beside the store.',
+    });
+  }
+
   const shared = (await learnBackupState(ws))?.schedule?.entry ?? sharedDestination(ws);
-  if (shared !== undefined && !isStoreUrl(shared.to)) await requireApproval(ws, destinationClaims(ws));
-  return shared;
+  if (shared !== undefined && isUsable(shared.to)) {
+    if (!isStoreUrl(shared.to)) await requireApproval(ws, destinationClaims(ws));
+    return { to: resolveLocation(ws, shared.to), shared };
+  }
+
+  const own = ownDirectory(ws);
+  const last = rememberedLocation(ws) ?? (existsSync(own) ? own : null);
+  return { to: resolveLocation(ws, last !== null && isUsable(last) ? last : (store ?? own)) };
 }
 
 /** The cluster's destination if it is a colleague's directory that this folder has not approved, or else null. */
@@ -161,8 +194,7 @@ export async function openDestination(
       hint: 'Pass the path of your copy of backup.key.',
     });
   if (isHere && mayBeNew) refuseNewerDestination(ws);
-  const shared = choice.location === undefined ? await defaultDestination(ws) : undefined;
-  const to = resolveLocation(ws, choice.location ?? shared?.to ?? rememberedLocation(ws) ?? ownDirectory(ws));
+  const { to, shared } = await chooseDestination(ws, choice, { isWriting: mayBeNew });
   const access = isStoreUrl(to) ? await storeAccess(ws, to, { ...choice, shared: shared ?? choice.shared }) : null;
   const [, parent = to, named] = /^(.*)\/(cluster-[0-9a-f]{32})$/.exec(to) ?? [];
   const root = await filesAt(ws, parent, access ?? {});

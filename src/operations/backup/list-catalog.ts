@@ -45,15 +45,14 @@ export async function listCatalog(ws: WorkspaceView, choice: DestinationChoice):
   if (rows.length > 0 || !isBeltError(latest)) return rows;
 
   if (choice.location === undefined) {
-    await withSwarm(ws, ws.cluster(), (swarm) => explainEmptyList(ws, swarm)).catch(failureIn);
-    requireLastDirectory(ws);
+    const recorded = await withSwarm(ws, ws.cluster(), (swarm) => explainEmptyList(ws, swarm)).catch(failureIn);
+    requireLastDirectory(usedLocations(ws)[0] ?? (isBeltError(recorded) ? undefined : recorded));
   } else if (list.catalogs.length === 0) ws.tell('backup_note', latest.message);
   return rows;
 }
 
 /** An empty list would tell a script that there are no backups, although they may be on a disk that is not mounted. */
-function requireLastDirectory(ws: WorkspaceView): void {
-  const [last] = usedLocations(ws);
+function requireLastDirectory(last: string | undefined): void {
   if (last === undefined || isStoreUrl(last) || last.startsWith('node:') || existsSync(last)) return;
 
   throw new BeltError('failed', `Cannot read the backups in ${last}: the directory does not exist`, {
@@ -61,17 +60,21 @@ function requireLastDirectory(ws: WorkspaceView): void {
   });
 }
 
-async function explainEmptyList(ws: WorkspaceView, swarm: Swarm): Promise<void> {
+/** Returns the destination of the last backup that the cluster has recorded, if there is one. */
+async function explainEmptyList(ws: WorkspaceView, swarm: Swarm): Promise<string | undefined> {
   const { voters, leader } = await swarm.survey();
-  if (voters.length === 0) return;
-  if (leader === null)
-    return ws.tell(
+  if (voters.length === 0) return undefined;
+  if (leader === null) {
+    ws.tell(
       'old_backup',
       "No manager reported the cluster's backup destination. If it has one, specify it with --from.",
     );
+    return undefined;
+  }
 
   const state = await readBackupState(swarm);
   if (hasRunningBackup(state, state.now)) ws.tell('backup_note', 'The first backup is running');
+  return state.last?.to;
 }
 
 export async function showBackup(

@@ -10,7 +10,7 @@ import type { ServiceHealth } from '../../planning/tasks/service-health.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import type { ControllerStatus } from '../../swarm/controller/status.ts';
-import type { BackupState } from '../../swarm/backups/record.ts';
+import type { CheckedBackups } from '../backup-schedules/status.ts';
 import { isInScope, type Problem, problemLine } from '../../planning/problems/problem.ts';
 import { checkContext, type CheckContext } from '../../workspace/problem-check.ts';
 import { limitTolerance } from '../../planning/engines/quorum.ts';
@@ -20,7 +20,7 @@ import { readAbsentWorkers } from './absent-workers.ts';
 import { examineSettled } from './await-nodes.ts';
 import { findProblems } from './find-problems.ts';
 import { problemsOfAgents, readManagerHealths } from './problems.ts';
-import { readBackups } from '../backup-schedules/problems.ts';
+import { readBackupPresence, readBackups } from '../backup-schedules/problems.ts';
 import { readController } from '../controller/problems.ts';
 
 type Storage = NonNullable<CallResult<'node.health'>['storage']>;
@@ -54,7 +54,7 @@ export interface SwarmReport {
   /** What the checks could not look at. */
   readonly unchecked: readonly string[];
   /** Null unless `belt backup` is in use. */
-  readonly backups: BackupState | null;
+  readonly backups: CheckedBackups | null;
   /** Null if the managers do not run the controller, or the record cannot be read. */
   readonly controller: ControllerStatus | null;
 }
@@ -108,7 +108,7 @@ export function reportSwarm(ws: WorkspaceView): Promise<SwarmReport> {
       problems,
       awaitedWorkers: (await read(readAbsentWorkers).catch(() => null))?.unknown ?? [],
       warnings: [...status.warnings, ...problems.filter(({ id }) => !isInScope(id, NOT_WARNINGS)).map(problemLine)],
-      backups,
+      backups: backups && { ...backups, presence: await read(readBackupPresence) },
       controller,
       storage: Object.fromEntries(storage),
     };

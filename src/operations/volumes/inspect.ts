@@ -97,8 +97,8 @@ export async function inspectHosts(
       // Without a manager, nothing shows that a node has lost its disk.
       data: rows.length === 0 ? found : withDiskItems(name, found, { disks }),
       superseded: own.filter(({ state }) => state === 'superseded').map((copy) => copy.name),
-      backedUpAt: new Map(
-        own.flatMap((copy) => (copy.state === 'current' && copy.backup ? [[copy.name, copy.backup.at]] : [])),
+      backups: new Map(
+        own.flatMap((copy) => (copy.state === 'current' && copy.backup ? [[copy.name, copy.backup]] : [])),
       ),
     };
   });

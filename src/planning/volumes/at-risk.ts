@@ -1,7 +1,7 @@
 /** Combines a node's own report with Swarm's services to find the data that needs protection. Pure. */
 import type { DockerTask, Service, Workload } from '../tasks/workload.ts';
 import type { DataItem, DataUser, NodeData } from './model.ts';
-import { type DataCopy, isBindPath } from './copies.ts';
+import { type BackupRef, type DataCopy, isBindPath } from './copies.ts';
 import { indexed } from './indexed.ts';
 import { mountsName, TEMPLATE } from './mount-templates.ts';
 
@@ -13,8 +13,8 @@ export interface DataHost {
   readonly data: NodeData;
   /** The volumes and paths whose copy on this machine is recorded as superseded. */
   readonly superseded?: readonly string[];
-  /** The time of the newest backup of each current copy that has one. */
-  readonly backedUpAt?: ReadonlyMap<string, number>;
+  /** The newest recorded backup of each current copy that has one. It may no longer exist. */
+  readonly backups?: ReadonlyMap<string, BackupRef>;
 }
 
 /** The tasks of one replicated service that use data on one node. */

@@ -1,14 +1,15 @@
 /** A cluster whose keys are in a store. */
 import * as story from './steps.ts';
 
-const { CREATE, assume, byBob, declare, ok, refused, setUp, start } = story;
+const { CREATE, assume, byBob, declare, ok, refused, run, setUp, start } = story;
+const MEMBERS = declare({ members: { alice: 'operator', bob: 'operator' } });
 const DISCARD = { do: 'delete-files', matching: 'bob/shop/\\.belt/' };
 
 export const STORE_STORIES = {
   'a member without a folder gets the keys that another one has rotated': [
     start('db'),
     setUp(CREATE),
-    declare({ members: { alice: 'operator', bob: 'operator' } }),
+    MEMBERS,
     ok('apply', "store the cluster's keys"),
     ok('certs rotate'),
     DISCARD,
@@ -16,5 +17,26 @@ export const STORE_STORIES = {
     assume({ storeFault: 'down' }),
     byBob(ok('swarm nodes', "this folder's copy")),
     byBob(refused('certs rotate', 5, 'only changes after the store')),
+  ],
+  'with a store, no backup goes into the cache': [
+    start('db'),
+    setUp(MEMBERS, 'apply'),
+    refused('backup create --to .belt/safe', 2, 'only a cache'),
+    ok('backup create', 'to s3://backups/team'),
+    DISCARD,
+    byBob(ok('backup verify', 'complete')),
+    byBob(ok('swarm status', 'Last complete backup: \\d+s ago \\([\\d-]+\\)')),
+  ],
+  'a backup counts only if belt finds it': [
+    start('db'),
+    setUp(CREATE),
+    assume({ storeFault: 'down' }),
+    ok('swarm status', 'recorded but not checked'),
+    run('doctor --fail-on warning', 1, 'Failed to look for backup'),
+    refused('destroy', 5, 'its backup could not be checked'),
+    [assume({ storeFault: undefined }), { do: 'delete-objects', matching: '/catalog/' }],
+    ok('swarm status', 'Last complete backup: not found'),
+    run('doctor --fail-on warning', 1, 'is no longer in'),
+    refused('destroy', 5, 'its backup is no longer in'),
   ],
 };
