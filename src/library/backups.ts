@@ -35,6 +35,7 @@ import type { DestinationChoice } from '../operations/backup-store/destination.t
 import { describeEntry, whyNotComplete } from '../operations/backup/inspect-backups.ts';
 import { pruneDestination } from '../operations/backup/prune-backups.ts';
 import { endBackupSchedule, parseBackupOption, setBackupSchedule } from '../operations/backup-schedules/schedule.ts';
+import { findStillRunning, withStillRunning } from '../operations/lifecycle/still-running.ts';
 import { restoreSavedData } from '../operations/backup/data/restore-volume.ts';
 import { BackupEntry, KeepPolicy } from '../planning/backups/specification.ts';
 import { parseDuration } from '../workspace/duration.ts';
@@ -214,9 +215,13 @@ export const restoreBackup: (place: Workplace, request: RestoreBackupRequest) =>
 
 /** Restores one volume or bind mount into the running cluster. */
 export const restoreVolume: (place: Workplace, request: RestoreVolumeRequest) => Promise<VolumeRestoreResult> =
-  libraryFunction('backup restore', [requiredRequest(RESTORE_VOLUME)], (ws, request) => {
+  libraryFunction('backup restore', [requiredRequest(RESTORE_VOLUME)], async (ws, request) => {
     const options = timed(located(request));
-    return restoreSavedData(ws, { ...options, node: options.node });
+    const restored = await restoreSavedData(ws, { ...options, node: options.node });
+
+    const failure = withStillRunning(null, await findStillRunning(ws));
+    if (failure !== null) throw failure;
+    return restored;
   });
 
 /** Ends the unfinished restore of the cluster, or of one volume, after confirmation. */

@@ -1,8 +1,14 @@
 /**
  * The one place where machine verbs ask whether a quorum would be broken. A cluster without managers has none to break.
  */
-import { BeltError, cmd } from '../errors.ts';
-import { judgeLoss, type LossAct } from '../planning/topology/quorum.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../errors.ts';
+import {
+  judgeLoss,
+  judgeUnseenLoss,
+  type LossAct,
+  type LossQuestion,
+  type LossVerdict,
+} from '../planning/topology/quorum.ts';
 import type { ClusterView, WorkspaceView } from './workspace.ts';
 import { agentCache, withSwarm } from './swarm-session.ts';
 import { leftoverMembers, judgeDockerLoss } from '../planning/engines/guard.ts';
@@ -10,20 +16,39 @@ import { readDockerMembers } from '../swarm/nodes/docker-managers.ts';
 import type { SwarmAccess } from '../swarm/client/access.ts';
 import type { Step } from '../planning/steps/step.ts';
 import { checkWithLeftovers, type ManagersBefore } from '../planning/steps/check.ts';
+import { goneOrOff } from '../planning/recovery/witnesses.ts';
+import { currentFleet } from './inventory/clouds.ts';
 import { ruleOutSwarm } from './inventory/rule-out-swarm.ts';
 
 /** What is about to happen to machines. */
-export type GuardedAction = 'start' | 'stop' | 'kill' | 'pause' | 'resize' | 'rm';
+export type GuardedAction = 'start' | 'stop' | 'kill' | 'reboot' | 'pause' | 'resize' | 'rm';
 
 /** What a verb does to managers; null where it takes nothing away. */
 const ACTS: Readonly<Record<GuardedAction, LossAct | null>> = {
   start: null,
   stop: 'stop',
   kill: 'kill',
+  reboot: 'stop',
   pause: 'stop',
   resize: 'stop',
   rm: 'destroy',
 };
+
+/** Asks the clouds only if the managers that do not answer could matter. */
+async function judgeUnreachable(ws: WorkspaceView, cluster: ClusterView, question: LossQuestion): Promise<LossVerdict> {
+  const { voters, reachable } = question;
+  const silent = voters.filter((name) => !reachable.includes(name) && name in cluster.state.machines);
+  const verdict = judgeUnseenLoss(question, silent);
+  if (verdict.allowed) return verdict;
+
+  const fleet = await currentFleet(ws, cluster, silent).catch(failureIn);
+  ws.signal.throwIfAborted();
+  const stopped = goneOrOff(isBeltError(fleet) ? null : fleet, []);
+  return judgeUnseenLoss(
+    question,
+    silent.filter((name) => !stopped.includes(name)),
+  );
+}
 
 /**
  * Throws `refused` with the arithmetic when `action` on `names` would lose a quorum that is there now, unless `force`.
@@ -55,8 +80,12 @@ export async function guardQuorum(
     const { voters, reachable, leader } = await swarm.census();
     const question = { act, voters: voters.map(({ name }) => name), reachable, losing: names };
     const own = judgeLoss(question);
+    // A reboot is how a hung manager returns, so only what leaves the machine down requires consent.
+    const unseen = own.allowed && action !== 'reboot' ? await judgeUnreachable(ctx, cluster, question) : own;
+    if (!unseen.allowed) return unseen;
+
     // A manager that is already down cannot cost Docker its quorum.
-    if (!own.allowed || leader === null || !reachable.some((name) => names.includes(name))) return own;
+    if (leader === null || !reachable.some((name) => names.includes(name))) return own;
 
     const members = await readDockerMembers(swarm, ctx.signal);
     if (members !== null) return judgeDockerLoss(question, members);

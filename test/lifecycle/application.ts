@@ -99,12 +99,13 @@ export const clusterFile = ({
   limit,
   prepare,
   packages,
+  ownServer,
   more = '',
 }) => `cluster: life${managers}${driver === 'docker' ? '' : driver}
 driver: ${driver}
 ${driver === 'azure' ? 'image: Debian:debian-13:13-gen2:latest\nallow_from: [anywhere]' : 'image: debian-13-docker'}
-${prepare ? 'prepare: true\n' : ''}groups:
-  managers: { role: manager, topology: ${managers}/${regions.length}, regions: [${regions}], size: ${managerSize}, names: 'mg[0:9]' }
+${prepare ? 'prepare: true\n' : ''}${ownServer ? `generic: { hosts: [{ name: ${ownServer}, address: 10.0.0.1 }] }\npeered_networks: [bridge+other]\nnetwork: private\n` : ''}groups:
+  managers: { role: manager, topology: ${managers}/${regions.length}, regions: [${ownServer ? regions.with(1, "'generic:b'") : regions}], size: ${ownServer ? `['${driver}:${managerSize}', 'generic:any']` : managerSize}, names: 'mg[0:9]' }
   workers:
     { ${autoscale ? `autoscale: ${JSON.stringify(autoscale)}` : `count: ${workers}`}, regions: [${zones}], size: ${size}, names: 'node[1:${names}]', move_volumes: ${moveVolumes}, ${packages ? `packages: [${packages}], ` : ''}update: { healthy_for: 1s } }
 ${limit ? `limits: { machines: ${limit} }\n` : ''}${more}`;

@@ -1,4 +1,4 @@
-/** The rules `former-side`, `lost-write` and `two-writers` of a split network. They only accept what belt has printed. */
+/** The rules of a split network, which the README lists. They only accept what belt has printed. */
 import { clock } from './runtime/clock.ts';
 import { storageOf } from './world/disks.ts';
 import { FORMER } from './world/partition.ts';
@@ -95,6 +95,11 @@ export class PartitionRules {
   /** Call this before the cloud starts, stops or destroys a machine. */
   checkCloudAction(process, machine) {
     if (machine.home === this.#partition.near) this.#checkFormerAct(process, `stopped or destroyed ${machine.name}`);
+
+    const { former, isHealed, hasSuccessor } = this.#partition;
+    const isServing = machine.home === former && former.leader !== undefined && !isHealed && !hasSuccessor;
+    if (isServing && process.operator !== FORMER && !process.line.includes('--allow-split-brain'))
+      this.#fail('serving-side', `belt ${process.line} stopped ${machine.name}, whose side has a quorum`);
   }
 
   /** Call this for each upload. */

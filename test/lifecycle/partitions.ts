@@ -35,6 +35,7 @@ const CONTROLLERS = { former: [FORMER], recovered: [RECOVERED], both: [FORMER, R
 
 function limitReach({ state }, reach) {
   if (!reach.includes('cloud')) state.outage = { provider: 'docker', form: 'errors' };
+  state.downRegions = ABC.filter((region) => reach.includes(`not ${region}`));
   if (!reach.includes('bucket')) state.storeFault = 'down';
 }
 
@@ -174,5 +175,20 @@ function* allHistories() {
           }
 }
 
+/** The operator has a manager, and cannot learn the state of a part of the former side. */
+function* partlyKnownHistories() {
+  for (const split of SPLITS.filter(({ near }) => near.length > 0))
+    for (const [workers, names] of Object.entries(WORKERS)) {
+      const side = `${split.near.join('+')} of ${split.managers} with ${workers}`;
+      const history = (shape, near) => historyOf(shape, names, { near, former: REACH.both }, CONTROLLERS.both);
+
+      for (const region of ABC)
+        yield [`${side}, the API of ${region} is down`, history(split, [...REACH.both, `not ${region}`])];
+      if (split.managers === 3 && !split.near.includes('mg1'))
+        yield [`${side}, mg1 is an existing server`, history({ ...split, ownServer: 'mg1' }, REACH.both)];
+    }
+}
+
 /** Every `stride`th history. */
-export const partitionHistories = (stride) => allHistories().filter((_history, index) => index % stride === 0);
+export const partitionHistories = (stride) =>
+  Iterator.concat(allHistories(), partlyKnownHistories()).filter((_history, index) => index % stride === 0);

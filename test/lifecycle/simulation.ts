@@ -7,7 +7,7 @@ import { KEY, BACKUP_EVENTS, rowsInUse } from './backup-year.ts';
 import { CLAIMS } from './claims.ts';
 import { ADOPTION_EVENTS } from './adoption.ts';
 import { PIPELINE, TOKEN_EVENTS } from './tokens.ts';
-import { simulatedHosts } from './world/hosts.ts';
+import { rackServer, simulatedHosts } from './world/hosts.ts';
 import { Ledger } from './ledger.ts';
 import { clock, EPOCH, processes } from './runtime/clock.ts';
 import { cloneInto } from './runtime/clone.ts';
@@ -414,6 +414,7 @@ class Simulation {
 async function createCluster(shape) {
   const simulation = new Simulation(shape, { now: EPOCH, files: [], state: emptyState() });
   if (shape.driver === 'generic') rackFirstServers(simulation.world);
+  if (shape.ownServer) rackServer(simulation.world, shape.ownServer).hasKey = true;
   // Both operators get the backup key.
   for (const belt of ['apply', 'old key']) await clock.run(simulation.step({ belt }, 3_600_000));
   const { trace, ledger, world } = simulation;
@@ -428,10 +429,11 @@ async function createCluster(shape) {
 const clusters = new Map();
 
 /** A simulation on a new cluster without services. */
-export async function begin({ managers = 1, driver = 'docker', regions } = {}) {
-  const key = `${managers} ${driver} ${regions}`;
-  if (!clusters.has(key)) clusters.set(key, await createCluster({ managers, driver, regions }));
-  return new Simulation({ managers, driver, regions }, clusters.get(key));
+export async function begin({ managers = 1, driver = 'docker', regions, ownServer } = {}) {
+  const shape = { managers, driver, regions, ownServer };
+  const key = JSON.stringify(shape);
+  if (!clusters.has(key)) clusters.set(key, await createCluster(shape));
+  return new Simulation(shape, clusters.get(key));
 }
 
 /** Resolves with the first violation or null, the trace, the number of acknowledged writes, and a story's transcript. */

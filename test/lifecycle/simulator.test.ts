@@ -62,7 +62,7 @@ describe('the lifecycle simulator', () => {
   });
 
   test('a recovery on the smaller side of a partition is safe from the other, and reports every lost write', async () => {
-    const summary = await launch('--partitions', '29', '--failures', '10');
+    const summary = await launch('--partitions', '31', '--failures', '10');
     expect(reportsOf(summary)).toBe('');
     expect(summary.commands.recover[0]).toBeGreaterThan(summary.histories);
     expect(summary.commands.keep[5]).toBeGreaterThan(0);

@@ -10,6 +10,7 @@ import {
 import { fetchLostData } from '../../operations/backup/data/fetch-lost.ts';
 import { restoreSavedData } from '../../operations/backup/data/restore-volume.ts';
 import { describeSchedule } from '../../planning/backups/specification.ts';
+import { findStillRunning, withStillRunning } from '../../operations/lifecycle/still-running.ts';
 import { compressNames } from '../../range/compress.ts';
 import { counted } from '../../range/counted.ts';
 import { parseDuration } from '../../workspace/duration.ts';
@@ -118,11 +119,14 @@ export const restore = defineCommand({
       const restored = await (machine === undefined
         ? restoreSavedData(ctx, data)
         : fetchLostData(ctx, { ...data, machine }));
-      return ctx.ui.report(restored, (ui) => {
+      ctx.ui.report(restored, (ui) => {
         const origin = machine ?? `the backup of ${restored.savedAt}`;
         ui.line(`${restored.volume}: restored on ${restored.node} from ${origin}`);
         if (restored.replaced !== null) ui.note(`The previous data is kept in ${restored.replaced}.`);
       });
+      const failure = withStillRunning(null, await findStillRunning(ctx));
+      if (failure !== null) throw failure;
+      return;
     }
     if (args['folder-only']) {
       const cluster = await restoreFolderFromBackup(ctx, choice);

@@ -23,7 +23,7 @@ import { listFor, noteOff, reportPoweredOff } from '../deferred/fenced-nodes.ts'
 import { powerOffMachines } from '../deferred/power-off.ts';
 
 /** How long a plan waits for the clouds' lists, ms. */
-const LIST_MS = 12_000;
+export const LIST_MS = 12_000;
 
 /** The grant of a plan that has asked about a copy beside its running original. */
 export const DATA_LOSS = 'data_loss';

@@ -57,7 +57,7 @@ interface Consent {
 /** Asks the questions that `--yes` does not answer. Throws `protected` if one is declined, or nobody can be asked. */
 export async function confirmSuccession(
   ws: WorkspaceView,
-  { runningQuorum, copied }: Pick<Succession, 'runningQuorum' | 'copied'>,
+  { fence, runningQuorum, copied }: Pick<Succession, 'fence' | 'runningQuorum' | 'copied'>,
   { allowSplitBrain = false, command }: Consent,
 ): Promise<void> {
   const flags: string[] = [];
@@ -66,7 +66,8 @@ export async function confirmSuccession(
   const instead = formatCommand([...command, ...flags.filter((flag) => !command.includes(flag))]);
 
   if (runningQuorum.length > 0 && !allowSplitBrain && !ws.grants.covers(SPLIT_BRAIN, [])) {
-    const message = `${describeRunningQuorum(runningQuorum)} Power off ${compressNames(runningQuorum)}, and continue without their changes?`;
+    const running = compressNames(fence.powerOff.map(({ name }) => name));
+    const message = `${describeRunningQuorum(runningQuorum, fence)} Power off ${running}, and continue without their changes?`;
     await ws.prompt(decision(ws, { code: 'split_brain', message, instead }));
     ws.grants.addOperations([SPLIT_BRAIN]);
   }

@@ -30,7 +30,7 @@ import { shareEarlierStops, withStopRecord } from './stop-record.ts';
 const ACTIONS: Readonly<Record<PowerAction, readonly [title: string, guarded: GuardedAction | null]>> = {
   start: ['starting', null],
   stop: ['stopping', 'stop'],
-  reboot: ['restarting', 'stop'],
+  reboot: ['restarting', 'reboot'],
   kill: ['killing', 'kill'],
   pause: ['pausing', 'pause'],
   unpause: ['unpausing', null],
@@ -61,7 +61,7 @@ export async function powerMachines(
   const cluster = ws.cluster();
   const known = await requireMachines(ws, cluster, names);
   if (action === 'pause' || action === 'unpause') await requireAbility(ws, known, 'pause', cmd`belt stop --help`);
-  if (action === 'stop' || action === 'reboot') await guardQuorum(ws, cluster, names, 'stop', force);
+  if (action === 'stop' || action === 'reboot') await guardQuorum(ws, cluster, names, action, force);
   if (action === 'kill' || action === 'pause') await guardQuorum(ws, cluster, names, action, force);
   if (ws.choice.dryRun === true && action === 'stop') warnAboutMovedData(ws, await inspectMachines(ws, names));
   await propose(ws, [

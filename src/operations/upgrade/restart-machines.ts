@@ -31,7 +31,7 @@ export async function restartMachines(
 async function previewRestart(ws: Workspace, names: readonly string[], force: boolean): Promise<Preview> {
   const cluster = ws.cluster();
   await requireMachines(ws, cluster, names);
-  await guardQuorum(ws, cluster, names, 'stop', force);
+  await guardQuorum(ws, cluster, names, 'reboot', force);
   const isSwarm = agentCache(cluster.files).managers.length > 0;
   const survey = isSwarm ? await withSwarm(ws, cluster, (swarm) => swarm.census()) : { voters: [], reachable: [] };
   const list = new StepList(

@@ -10,6 +10,7 @@ import type { ObservedMember } from './observed-state.ts';
 import { isPlain } from './setup-state.ts';
 import { isEvicted, mayBeEvicted } from './evictions.ts';
 import { isAffordable } from './prices.ts';
+import { canTakeWork } from '../nodes/liveness.ts';
 
 const BREAKER = '(heal.breaker)';
 
@@ -40,6 +41,15 @@ function isFromUpdate(planner: RoundPlanner, group: Group, member: ObservedMembe
   return member.machine !== 'off' || !outdated.every(isNewer);
 }
 
+/**
+ * Whether a member of unknown health counts for the breaker. While its cloud does not answer, only its node shows
+ * that it works. Such an outage never delays the replacement of machines that are gone, because that ends no machine.
+ */
+function mayHaveFailed({ outage, node }: ObservedMember, { endsMachine }: { readonly endsMachine: boolean }): boolean {
+  if (outage === undefined) return true;
+  return endsMachine && (node === null || !canTakeWork(node));
+}
+
 /** Removes members that stayed unhealthy too long, within budget and breaker. A later round replaces them. */
 export function healWorkers(planner: RoundPlanner): void {
   const { attended, settlingMs = 0 } = planner.rules;
@@ -64,8 +74,9 @@ export function healWorkers(planner: RoundPlanner): void {
       );
       continue;
     }
+    const endsMachine = unhealthy.some(({ member }) => member.machine !== 'gone');
     const unknown = workersOf(planner, group).filter(
-      (member) => member.outage === undefined && planner.health(member, group).state === 'unknown',
+      (member) => mayHaveFailed(member, { endsMachine }) && planner.health(member, group).state === 'unknown',
     );
     if (!attended && newFailures > 0 && newFailures + unknown.length > max) {
       planner.wait(group.name, `${names}: replacement delayed until the health of the other nodes is known`, 30_000);

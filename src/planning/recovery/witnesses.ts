@@ -96,7 +96,10 @@ function refusalOf(answers: readonly Answer[], { managerIds }: RecoveryScope): B
   if (foreign.length > 0)
     objections.push({
       reason: `${compressNames(foreign)} answered as a manager with another CA`,
-      commands: [cmd`belt cluster import --help`, cmd`belt stop ${compressNames(foreign)} --dry-run`],
+      commands: [
+        cmd`belt cluster import --help`,
+        cmd`belt stop ${compressNames(foreign)} --allow-quorum-loss --dry-run`,
+      ],
       advice: 'If a colleague has rotated the CA, import a new export. If these are former managers, stop them.',
     });
   if (objections.length === 0) return null;

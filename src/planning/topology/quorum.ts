@@ -94,6 +94,23 @@ export function judgeLoss({ act, voters, reachable, losing }: LossQuestion): Los
 }
 
 /**
+ * Whether a power-off may end a quorum that the operator cannot see. `unknown` are the voters that do not answer, and
+ * that no cloud reports as off or gone.
+ */
+export function judgeUnseenLoss(
+  { act, voters, reachable, losing }: LossQuestion,
+  unknown: readonly string[],
+): LossVerdict {
+  const needed = quorumOf(voters.length);
+  const lost = unknown.filter((name) => losing.includes(name));
+  const left = voters.filter((name) => reachable.includes(name) && !losing.includes(name));
+  if (lost.length === 0 || left.length >= needed) return { allowed: true };
+
+  const reason = `${DOING[act]} ${listed(lost)} may lose quorum: ${noQuorum(left.length, voters.length)}, and ${listed(unknown)} may be running`;
+  return { allowed: false, reason };
+}
+
+/**
  * `losing` in the order in which {@link judgeLoss} takes them to go: those that are no voters, then the unreachable
  * ones, the reachable ones last.
  */

@@ -79,6 +79,31 @@ export const FENCE_STORIES = {
     ok('swarm rebuild', 'Powered off mg1', '!quorum, and may'),
     [off('mg1'), marked('mg2')],
   ],
+  'a manager in a region whose API is down counts as running': [
+    BACKED_UP,
+    isolate('mg0', 'mg1'),
+    assume({ downRegions: ['b'] }),
+    refused('swarm rebuild', 5, 'the state of mg1 is unknown', 'next: belt swarm rebuild --allow-split-brain'),
+    refused('stop mg0', 5, 'may lose quorum', '--allow-quorum-loss'),
+    off(''),
+    ok(REBUILD, 'Powered off mg0', 'Cannot power off mg1'),
+  ],
+  'a restore does not reuse former managers whose state is unknown': [
+    BACKED_UP,
+    isolate('mg0', 'mg1', 'mg2'),
+    assume({ downRegions: ['a', 'b'] }),
+    refused('backup restore latest --managers mg1', 5, 'may be running with a quorum', '--allow-split-brain'),
+  ],
+  'a recovery exits with 3 while a fenced manager runs': [
+    BACKED_UP,
+    [...isolate('mg0', 'mg1'), { do: 'jam-power', node: 'mg1' }],
+    run(REBUILD, 3, 'Rebuilt the swarm', 'lists them as running: mg1', 'next: belt network apply'),
+  ],
+  'a restore of a volume exits with 3 while its former machine runs': [
+    BACKED_UP,
+    [...isolate('node1'), { do: 'jam-power', node: 'node1' }],
+    run(`${FAIL_OVER} --allow-data-loss`, 3, 'shop_data: restored on node2', 'lists them as running: node1'),
+  ],
   'recover requires the same consent for a running quorum': [
     BACKED_UP,
     isolate('mg0', 'mg1'),

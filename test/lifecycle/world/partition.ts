@@ -121,7 +121,7 @@ export class Partition {
   heal() {
     this.isHealed = true;
     for (const { state } of [this.near, this.former])
-      Object.assign(state, { outage: undefined, storeFault: undefined });
+      Object.assign(state, { outage: undefined, downRegions: undefined, storeFault: undefined });
 
     // Raft replaces the state of a minority that has not been rebuilt. A successor may also have lost all its managers.
     const hasManager = this.near.managers.some(({ id }) => this.machines.some(({ nodeId }) => nodeId === id));

@@ -44,6 +44,7 @@ import { ScheduleHold } from './hold-schedule.ts';
 import { describeLosses, type Losses, readLosses } from './losses.ts';
 import { awaitProtection } from './protection.ts';
 import { propose } from '../../../workspace/propose.ts';
+import { findStillRunning, withStillRunning } from '../../lifecycle/still-running.ts';
 import { withDrainedNodes } from '../../../planning/recovery/defects.ts';
 import { findDrainedNodes, retestDrainedNodes, toleratingDefects } from '../drained-nodes.ts';
 
@@ -290,8 +291,10 @@ export async function recoverCluster(ws: Workspace, given: RecoverRequest): Prom
 
   const { summary, steps, volumes } = progress;
   const failure = isBeltError(result) ? result : null;
-  const drained = failure === null || steps.length > 0 || progress.hasVerified ? await findDrainedNodes(origin) : [];
-  const services = withDrainedNodes(failure, drained) ?? result;
+  const hasRun = failure === null || steps.length > 0 || progress.hasVerified;
+  const drained = hasRun ? await findDrainedNodes(origin) : [];
+  const stillRunning = hasRun ? await findStillRunning(origin) : [];
+  const services = withStillRunning(withDrainedNodes(failure, drained), stillRunning) ?? result;
   if (isBeltError(services) && services.code !== 'partly') throw services;
   const losses = await readLosses(origin.with({}), { volumes, backups: progress.plan?.backups, beganAt });
   if (isBeltError(services)) throw withLosses(services, describeLosses(losses));

@@ -19,6 +19,7 @@ import { afterNodesChangedIfLed } from '../../lifecycle/nodes-changed.ts';
 import { consentIn, describeSuccession } from '../../../planning/lifecycle/succession.ts';
 import { confirmSuccession } from '../../lifecycle/succession.ts';
 import { rebuildCommand } from '../rebuild/fence-rebuild.ts';
+import { findStillRunning, withStillRunning } from '../../lifecycle/still-running.ts';
 import { withDrainedNodes } from '../../../planning/recovery/defects.ts';
 import { findDrainedNodes, toleratingDefects } from '../drained-nodes.ts';
 
@@ -44,8 +45,11 @@ export async function rebuildAndRelocate(origin: Workspace, request: RelocatingR
   const result = await withSilenceWatch(ws, rules, (watched) => recover(watched, request));
 
   // `belt recover` reports them at its own end.
-  const drained = origin.choice.defects === undefined ? await findDrainedNodes(ws) : [];
-  return drained.length === 0 ? result : { ...result, drained };
+  if (origin.choice.defects !== undefined) return result;
+
+  const drained = await findDrainedNodes(ws);
+  const stillRunning = await findStillRunning(ws);
+  return { ...result, ...(drained.length > 0 && { drained }), ...(stillRunning.length > 0 && { stillRunning }) };
 }
 
 async function rebuild(ws: Workspace, request: RelocatingRequest): Promise<Relocated> {
@@ -117,7 +121,7 @@ async function confirm(ws: Workspace, request: RelocatingRequest, plan: Relocati
 
 /** The error for everything that is not back, or null. */
 export const relocationFailure = (result: Relocated): BeltError | null =>
-  withDrainedNodes(lossesOf(result), result.drained ?? []);
+  withStillRunning(withDrainedNodes(lossesOf(result), result.drained ?? []), result.stillRunning ?? []);
 
 function lossesOf(result: Relocated): BeltError | null {
   const nodes = rebuildFailure(result);

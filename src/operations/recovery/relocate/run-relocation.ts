@@ -27,6 +27,8 @@ export interface Relocated extends Rebuilt {
   readonly problems: readonly string[];
   /** The nodes that stay drained, if there are any. */
   readonly drained?: readonly DrainedNode[];
+  /** The fenced nodes that their cloud lists as running, if there are any. */
+  readonly stillRunning?: readonly string[];
 }
 
 /** Runs a plan whose acts the caller has granted. Throws `locked` if more machines have failed since. */

@@ -1,10 +1,8 @@
 /** The machines that a cluster restore replaces may be cut off rather than dead. */
 import { BeltError, CONNECT_FAILURE, STILL_RUNNING } from '../../../errors.ts';
 import { cmd, RECOVER } from '../../../hint.ts';
-import { isSameMachine } from '../../../machines/identity.ts';
-import { quorumOf } from '../../../planning/topology/quorum.ts';
 import { decideFence, mayBeRunning } from '../../../planning/lifecycle/fence.ts';
-import { describeRunningQuorum, type Succession } from '../../../planning/lifecycle/succession.ts';
+import { describeRunningQuorum, reusedQuorum, type Succession } from '../../../planning/lifecycle/succession.ts';
 import type { MachineFleet } from '../../../planning/machines/fleet.ts';
 import { formerManagers } from '../../../planning/recovery/recreate-plan.ts';
 import type { ObservedMachines } from '../../../planning/recovery/restore-machines.ts';
@@ -52,8 +50,8 @@ export function planRestoreFence(ws: WorkspaceView, replaced: Replaced): Promise
 }
 
 /**
- * A restore cannot power off the former managers that it uses again. Throws `refused` if those that do not answer are
- * running, and may have a quorum. A refused connection means that no agent runs there.
+ * A restore cannot power off the former managers that it uses again. Throws `refused` if those that do not answer
+ * may be running with a quorum. A refused connection means that no agent runs there.
  */
 export function refuseRunningSuccessors(
   source: RestoreSource,
@@ -61,20 +59,22 @@ export function refuseRunningSuccessors(
 ): void {
   // An interrupted run may have left its own managers unreachable.
   if (observed.isRerun) return;
+  // New servers have only the names of the former managers.
+  if (source.backup.replaced !== undefined) return;
 
   const { machines, fleet } = observed;
-  const { voters, fence } = observed.succession;
+  const { voters } = observed.succession;
   const silent = machines.answers.filter(
     ({ health, wrong, failure }) => health === null && !wrong && failure?.reason !== CONNECT_FAILURE.refused,
   );
   const former = source.backup.machines.filter(
     ({ name }) => voters.includes(name) && silent.some(({ machine }) => machine === name),
   );
-  const running = decideFence(former, fleet).powerOff;
-  const isUnfenced = running.some((machine) => !fence.powerOff.some((one) => isSameMachine(one, machine)));
-  if (machines.allowSplitBrain || !isUnfenced || running.length < quorumOf(voters.length)) return;
+  const states = decideFence(former, fleet);
+  const quorum = reusedQuorum(states, observed.succession);
+  if (machines.allowSplitBrain || quorum.length === 0) return;
 
-  throw new BeltError('refused', describeRunningQuorum(running.map(({ name }) => name)).slice(0, -1), {
+  throw new BeltError('refused', describeRunningQuorum(quorum, states).slice(0, -1), {
     reason: STILL_RUNNING,
     hint: {
       commands: [RECOVER],
@@ -83,7 +83,10 @@ export function refuseRunningSuccessors(
   });
 }
 
-function confirm({ ws, request, source }: Fenced, doubts: Pick<Succession, 'runningQuorum' | 'copied'>): Promise<void> {
+function confirm(
+  { ws, request, source }: Fenced,
+  doubts: Pick<Succession, 'fence' | 'runningQuorum' | 'copied'>,
+): Promise<void> {
   const { allowSplitBrain, allowFrom } = request;
   // The firewall only changes after the confirmation.
   const access = allowFrom === undefined ? [] : ['--allow-from', allowFrom];
@@ -100,6 +103,7 @@ export async function fenceFormerMachines(restore: Fenced): Promise<void> {
 
   const unfenced = (await fenceMachines(ws, current)).map(({ machine }) => machine.name);
   await confirm(restore, {
+    fence: current,
     runningQuorum: [],
     copied: unfenced.filter((name) => restoredNodes(source).includes(name)),
   });

@@ -25,6 +25,7 @@ import { resultOf } from './result.ts';
 import type { StateFile } from './source.ts';
 import { clusterFiles } from '../../../state/cluster.ts';
 import { noteUnrecorded } from '../../certs/unrecorded.ts';
+import { findStillRunning, withStillRunning } from '../../lifecycle/still-running.ts';
 import { withDrainedNodes } from '../../../planning/recovery/defects.ts';
 import { findDrainedNodes, toleratingDefects } from '../drained-nodes.ts';
 
@@ -65,8 +66,10 @@ export async function restoreFromBackup(origin: Workspace, request: RestoreReque
   const restored = await withLostManagers(tolerant, request, (ws) => findAndRestore(ws, request));
 
   // `belt recover` reports them at its own end.
-  const drained = origin.choice.defects === undefined ? await findDrainedNodes(tolerant) : [];
-  return { ...restored, failure: withDrainedNodes(restored.failure, drained) };
+  if (origin.choice.defects !== undefined) return restored;
+
+  const failure = withDrainedNodes(restored.failure, await findDrainedNodes(tolerant));
+  return { ...restored, failure: withStillRunning(failure, await findStillRunning(tolerant)) };
 }
 
 async function findAndRestore(ws: Workspace, request: RestoreRequest): Promise<RestoredCluster> {
