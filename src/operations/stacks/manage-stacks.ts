@@ -21,6 +21,7 @@ import { readServiceStates } from '../../swarm/services/read-health.ts';
 import { isHealthy } from '../../planning/docker/health.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
 import type { LiveService } from '../../planning/stacks/live.ts';
+import { longestStopMs } from '../../planning/stacks/required-waits.ts';
 import { requireService } from '../engines/find-service.ts';
 import { beforeRemoval } from '../declaration/kind-hooks.ts';
 import { PROXY } from '../../planning/domains/label.ts';
@@ -193,7 +194,7 @@ export function removeStack(whole: Workspace, stack: string): Promise<{ readonly
       if (ws.choice.grant === undefined) await endTakeover(swarm, stack);
       // The releases go last, so that a rerun still finds the stack.
       await pruneReleases(swarm, stack, [], true);
-      await removeStackNetworks(ws, swarm, stack, { hosts });
+      await removeStackNetworks(ws, swarm, stack, { hosts, stopMs: longestStopMs(services) });
       await pruneReleases(swarm, stack, releases, true);
     };
     await ws.during('remove', `removing stack ${stack}`, null, () =>

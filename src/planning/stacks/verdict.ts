@@ -2,7 +2,7 @@
 import type { Need } from './compose.ts';
 import { InterruptedUpdate, type Resumption } from './interrupted-updates.ts';
 import { DEFINITION_LABEL, type LiveService, type LiveTask, shortName, taskTemplateOf } from './live.ts';
-import { isJob, modeOf } from '../docker/objects.ts';
+import { type ApiTask, isJob, modeOf } from '../docker/objects.ts';
 import {
   conditionOf,
   countedTasks,
@@ -30,6 +30,8 @@ export interface StackObservation {
   readonly tasks: readonly LiveTask[];
   /** Docker's IDs of nodes that are down. Swarm still lists their tasks as running. */
   readonly downNodes: ReadonlySet<string>;
+  /** Whether a task of a removed service, in any stack, is still stopping. Only read while a task is unschedulable. */
+  readonly isRemovingTasks?: boolean;
 }
 
 export interface ServiceProblem {
@@ -298,7 +300,8 @@ export class DeploymentWatch {
     // Swarm creates a new task at once, and reports "no suitable node" until an old one has released what it needs.
     const awaitsOldTask = (): boolean =>
       progress.isStopping ||
-      (starting.some(isStuck) && stack.tasks.some((task) => isBeingStopped(task, stack.downNodes)));
+      (starting.some(isStuck) &&
+        (stack.isRemovingTasks === true || stack.tasks.some((task) => isBeingStopped(task, stack.downNodes))));
     if (isReady || (starting.length === 0 ? isUpdating(service) : !starting.some(isStuck)) || awaitsOldTask()) {
       this.#blockedSince.delete(name);
       return null;
@@ -320,7 +323,7 @@ export class DeploymentWatch {
   }
 }
 
-const isBeingStopped = (task: LiveTask, downNodes: ReadonlySet<string>): boolean =>
+export const isBeingStopped = (task: ApiTask, downNodes: ReadonlySet<string>): boolean =>
   !isWanted(task) && ['starting', 'running'].includes(task.Status.State) && !downNodes.has(task.NodeID);
 
 function problemOf({ service, failures, starting }: Progress, reason: string): ServiceProblem {

@@ -3,9 +3,9 @@ import * as v from 'valibot';
 
 import { BeltError } from '../../errors.ts';
 import { hasContainer, type LiveService, LiveTask } from '../../planning/stacks/live.ts';
-import type { StackObservation } from '../../planning/stacks/verdict.ts';
+import { isBeingStopped, type StackObservation } from '../../planning/stacks/verdict.ts';
 import type { Swarm } from '../client/swarm.ts';
-import { ApiNode, ApiService, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
+import { ApiNode, ApiService, ApiTask, filtered, STACK_LABEL } from '../../planning/docker/objects.ts';
 import { PLACEHOLDER, type ReadStep } from '../../swarm-agent/protocol/relay-calls.ts';
 import { skippingRemoved, validatingGet } from '../../swarm-agent/engine/service-counts.ts';
 import { type Observer, readEngineTogether } from '../client/read-together.ts';
@@ -102,5 +102,11 @@ export async function observeStack(
     const node = await swarm.engine({ method: 'GET', path: `/nodes/${encodeURIComponent(id)}` });
     if (v.is(NodeState, node) && node.Status.State === 'ready') downNodes.delete(id);
   }
-  return { services, tasks, downNodes };
+
+  const isBlocked = tasks.some(({ Status }) => Status.State === 'pending' && Status.Err !== '');
+  if (!isBlocked) return { services, tasks, downNodes };
+
+  // A removed service's task holds its host ports and reservations until it has stopped.
+  const removed = await readList(swarm, filtered('/tasks', { 'desired-state': ['remove'] }), ApiTask);
+  return { services, tasks, downNodes, isRemovingTasks: removed.some((task) => isBeingStopped(task, suspects)) };
 }
