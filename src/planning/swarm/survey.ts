@@ -233,8 +233,7 @@ export function quorumError(
   const silent = voters.filter((one) => !answered.has(one.name) && machines.isThere(one)).map(({ name }) => name);
   const causes = silent.flatMap((name) => failures?.get(name)?.message ?? []).slice(0, CAUSES_MAX);
   const slow = silent.filter((name) => isSlowResponse(failures?.get(name)));
-  if (completesQuorum(slow.length))
-    return slowManagers(slow, [...causes, `So far: ${noQuorum(reachable.length, voters.length)}`]);
+  if (completesQuorum(slow.length)) return slowManagers(survey, slow);
 
   const unasked = silent.filter((name) => failures?.get(name)?.reason === CONNECT_FAILURE.notForwarded);
   if (completesQuorum(slow.length + unasked.length))
@@ -259,12 +258,18 @@ export function quorumError(
   });
 }
 
-/** These managers are running, so nothing suggests that the quorum is lost. */
-function slowManagers(names: readonly string[], causes: readonly string[]): BeltError {
+/** What a survey without quorum proves. If no manager answers, they may still have a quorum among themselves. */
+export const describeLoss = ({ reachable }: Survey): string =>
+  reachable.length === 0 ? 'No manager answers' : 'The swarm has lost quorum';
+
+/** These managers accept connections, and then do not respond. */
+function slowManagers(survey: Survey, names: readonly string[]): BeltError {
   const range = compressNames(names);
-  return new BeltError('no_quorum', [`Timed out waiting for ${range}`, ...causes].join('. '), {
+  const counts = noQuorum(survey.reachable.length, survey.voters.length);
+  const message = `${describeLoss(survey)}: ${counts}. Timed out waiting for ${range} to respond after connecting`;
+  return new BeltError('no_quorum', message, {
     hint: {
-      commands: [cmd`belt exec ${range} -- uptime`, RECOVER],
+      commands: [RECOVER, cmd`belt exec ${range} -- uptime`],
       text: 'Check for high load, low memory or a paused machine.',
     },
   });

@@ -146,7 +146,7 @@ test('finds a slow manager before a restore or a rebuild takes it for lost', asy
 test('reports a manager that hangs as a timeout, and advises no restore', async () => {
   const { open, settle } = simulate({ mg0: Infinity });
   const error = await settle(open().cluster('cluster.nodes', {}));
-  expect(error.message).toMatch(/^Timed out waiting for mg0\. mg0 \(10\.0\.\d+\.0:2378\) accepted the connection/);
+  expect(error.message).toMatch(/^No manager answers: .*Timed out waiting for mg0 /);
   expect(error.message).toMatch(/0 of 1 managers? reachable/);
   expect(error.next).not.toMatch(/restore|rebuild/);
 });
