@@ -22,7 +22,10 @@ const loadRuns = () => import('./command-runs.ts');
 
 export class CommandJournal implements ProposalJournal {
   readonly #ws: Workspace;
-  #hasProposal = false;
+  #steps: readonly Step[] = [];
+  #reason = '';
+  /** Whether the entry is only in the folder so far. The managers cannot amend one. */
+  #isAmendable = false;
   #run: PendingRun | null = null;
   /** Whether the cluster had managers before the first change. The command may destroy them all. */
   #hadSwarm = false;
@@ -33,18 +36,21 @@ export class CommandJournal implements ProposalJournal {
     this.#ws = ws;
   }
 
-  /** Writes the entry. Only the command's first proposal counts. */
+  /** Writes the entry. A later proposal adds its targets, unless the entry has been sent. */
   async begin(steps: readonly Step[], { summary, hasQuorum = true }: ProposalOptions): Promise<void> {
-    if (this.#hasProposal || steps.length === 0) return;
-    this.#hasProposal = true;
+    if (steps.length === 0) return;
+    if (this.#steps.length > 0) return this.#amend(steps);
+    this.#steps = steps;
 
     const runs = await loadRuns();
     const ws = this.#ws;
-    const run = runs.newRun(ws, steps, summary);
+    this.#reason = summary || runs.describeSteps(steps);
+    const run = runs.newRun(ws, steps, this.#reason, null);
     this.#run = run;
     this.#hadSwarm = runs.hasManagers(ws);
     runs.saveRun(ws, run);
-    if (!this.#hadSwarm || !hasQuorum) return;
+    this.#isAmendable = !this.#hadSwarm || !hasQuorum;
+    if (this.#isAmendable) return;
 
     // On a slow link, the attempt continues beside the command.
     const sent = runs.sendRuns(ws, [run], AbortSignal.any([ws.signal, this.#ending.signal]));
@@ -52,6 +58,16 @@ export class CommandJournal implements ProposalJournal {
       if (!isBeltError(error)) throw error;
     });
     ws.signal.throwIfAborted();
+  }
+
+  /** A recovery only learns in its course which manager it rebuilds the swarm from. */
+  async #amend(steps: readonly Step[]): Promise<void> {
+    const runs = await loadRuns();
+    if (!this.#isAmendable) return;
+
+    this.#steps = [...this.#steps, ...steps];
+    this.#run = runs.newRun(this.#ws, this.#steps, this.#reason, this.#run);
+    runs.saveRun(this.#ws, this.#run);
   }
 
   /** Runs the command and ends its entry. With `sendsBacklog`, a success also sends the entries of earlier commands. */
@@ -76,13 +92,14 @@ export class CommandJournal implements ProposalJournal {
     const ws = this.#ws;
     if (this.#run === null) return;
     this.#ending.abort();
+    this.#isAmendable = false;
 
     const runs = await loadRuns();
     const run = runs.endedRun(ws, this.#run, failure);
-    // Machines without a swarm have no journal.
-    if (!this.#hadSwarm && !runs.hasManagers(ws)) return runs.forgetRun(ws, run);
-
     runs.saveRun(ws, run);
+    // The command that forms the swarm sends these entries.
+    if (!this.#hadSwarm && !runs.hasManagers(ws)) return runs.forgetOldRuns(ws);
+
     const limit = ws.signal.aborted
       ? within(WAIT_MS.interrupted, new AbortController().signal)
       : within(WAIT_MS.end, ws.signal);

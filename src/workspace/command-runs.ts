@@ -24,6 +24,7 @@ import type { Workspace } from './workspace.ts';
 const LATE_MS = 5_000;
 /** Further reasons are only counted. */
 const REASONS_MAX = 2;
+const BEFORE_SWARM_MAX = 20;
 
 const folderOf = (ws: Workspace): string | null =>
   clusterExists(ws.home, ws.clusterName) ? clusterFiles(ws.home, ws.clusterName).folder : null;
@@ -31,7 +32,7 @@ const folderOf = (ws: Workspace): string | null =>
 export const hasManagers = (ws: Workspace): boolean =>
   folderOf(ws) !== null && agentCache(clusterFiles(ws.home, ws.clusterName)).managers.length > 0;
 
-function describeSteps(steps: readonly Step[]): string {
+export function describeSteps(steps: readonly Step[]): string {
   const reasons = [...new Set(steps.map(({ why }) => why))];
   if (reasons.length <= REASONS_MAX) return reasons.join('; ');
   return `${reasons[0]}, and ${counted(steps.length - 1, 'more step')}`;
@@ -46,16 +47,24 @@ function operatorOf(ws: Workspace): string | null {
   }
 }
 
-export function newRun(ws: Workspace, steps: readonly Step[], summary: string | undefined): PendingRun {
-  const by = operatorOf(ws);
-  const intendedAt = new Date(ws.ports.now()).toISOString();
+/** A step on the whole cluster has the cluster's name, which would read as a node beside other names. */
+function targetsOf(ws: Workspace, steps: readonly Step[]): string[] {
+  const names = [...new Set(steps.flatMap(({ on }) => on))];
+  if (names.length === 1 || !names.includes(ws.clusterName)) return names;
 
-  const entries = beginningsOf({
-    action: COMMAND_PREFIX + ws.command,
-    on: [...new Set(steps.flatMap(({ on }) => on))],
-    why: summary || describeSteps(steps),
-  }).map((one): JournalEntry => ({ ...one, state: 'intended', by, says: '', intendedAt, endedAt: null }));
-  return { version: 1, id: newEntryId(), process: thisProcess(), entries };
+  const isMachine = folderOf(ws) !== null && Object.hasOwn(ws.cluster().state.machines, ws.clusterName);
+  return isMachine ? names : names.filter((name) => name !== ws.clusterName);
+}
+
+/** The run keeps the ID and the start of the `earlier` one, which it replaces. */
+export function newRun(ws: Workspace, steps: readonly Step[], why: string, earlier: PendingRun | null): PendingRun {
+  const by = operatorOf(ws);
+  const intendedAt = earlier?.entries[0]?.intendedAt ?? new Date(ws.ports.now()).toISOString();
+
+  const entries = beginningsOf({ action: COMMAND_PREFIX + ws.command, on: targetsOf(ws, steps), why }).map(
+    (one): JournalEntry => ({ ...one, state: 'intended', by, says: '', intendedAt, endedAt: null }),
+  );
+  return { version: 1, id: earlier?.id ?? newEntryId(), process: thisProcess(), entries };
 }
 
 export const endedRun = (ws: Workspace, run: PendingRun, failure: string | null): PendingRun =>
@@ -67,7 +76,7 @@ export function saveRun(ws: Workspace, run: PendingRun): void {
   if (folder !== null) writePendingRun(folder, run);
 }
 
-export function forgetRun(ws: Workspace, run: PendingRun): void {
+function forgetRun(ws: Workspace, run: PendingRun): void {
   const folder = folderOf(ws);
   if (folder !== null) deletePendingRun(folder, run);
 }
@@ -75,6 +84,11 @@ export function forgetRun(ws: Workspace, run: PendingRun): void {
 export function endedRuns(ws: Workspace): PendingRun[] {
   const folder = folderOf(ws);
   return folder === null ? [] : readPendingRuns(folder).filter(hasEnded);
+}
+
+/** Machines may never get a swarm, so the runs that wait for one are limited. */
+export function forgetOldRuns(ws: Workspace): void {
+  for (const run of endedRuns(ws).slice(0, -BEFORE_SWARM_MAX)) forgetRun(ws, run);
 }
 
 /** Both calls are idempotent, so the managers may already have the entry. */

@@ -10,7 +10,7 @@ export interface ProposalOptions {
   readonly hasQuorum?: boolean | undefined;
 }
 
-/** Journals a command's first proposal (command-journal.ts). */
+/** Journals a command's proposals (command-journal.ts). */
 export interface ProposalJournal {
   begin(steps: readonly Step[], options: ProposalOptions): Promise<void>;
 }

@@ -249,7 +249,7 @@ function planAndRun(
       const ports = { ws, swarm, cluster: () => ws.cluster(open.store) };
       const balancers = await BalancerMaintenance.open(ports, { timeoutMs, force, progress });
       try {
-        await withJournalEntry(swarm, { ...prepared, command: typedCommand(ws) }, async () => {
+        await withJournalEntry(swarm, { ...prepared, why: typedCommand(ws) }, async () => {
           await runPlan(ws, {
             ...plan,
             actions: balancers.protect(guard.protect(steps, actions)),

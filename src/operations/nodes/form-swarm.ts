@@ -24,6 +24,7 @@ import type { Topology } from '../../planning/topology/parse.ts';
 import { joinHookTargets, withHooks } from '../../workspace/hooks.ts';
 import { requireMachines } from '../../workspace/machines.ts';
 import { applyRules, type ClusterPlan, planPaths } from '../../workspace/network/network-plan.ts';
+import { propose } from '../../workspace/propose.ts';
 import { runPlan } from '../../workspace/run-plan.ts';
 import { withSwarmAccess } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
@@ -100,6 +101,9 @@ export async function formSwarm(ws: Workspace, request: FormRequest): Promise<Ou
       const init = (): Promise<void> => secureFirstManager(leased, access, plan.first).then(start);
       const leave: Action = ({ on }) => discardLostSwarm(leased, swarm, on);
       const actions = { leave, open, bootstrap, init, join, drain: drainManagersAction(leased, swarm) };
+      // The steps up to `init` precede the journal, so they get an entry of the whole command.
+      if (steps.some((step) => step.do === 'init'))
+        await propose(leased, steps, { summary: 'form the swarm', hasQuorum: false });
       await runPlan(leased, { steps, actions, managers: null, journal: { swarm, except: BEFORE_JOURNAL } });
 
       const outcomes = await end();

@@ -119,7 +119,7 @@ function setLabels(ws: Workspace, names: readonly string[], { set, unset }: Labe
       const before = nodes.find(({ name }) => name === node)?.labels ?? {};
       return { changed: changed || pins.some((key) => before[key] !== set[key]) };
     };
-    return withJournalEntry(swarm, { action: 'label', subject: names, keeps: {} }, () =>
+    return withJournalEntry(swarm, { action: 'label', subject: names, keeps: {}, why: changes.join(', ') }, () =>
       runAll(names, label, { limit: CONCURRENCY, signal: ws.signal, nameOf: (name) => name }),
     );
   });

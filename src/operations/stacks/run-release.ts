@@ -191,8 +191,8 @@ async function deploy(ws: Workspace, swarm: Swarm, planned: PlannedRelease, opti
   const { release, current } = recorded;
   const run = new ReleaseRun(ws, swarm, planned, { ...options, release });
 
-  const command = `release ${(release ?? current)?.number}: ${release?.description ?? 'pin volumes'}`;
-  const entry = { action: 'stack deploy', subject: [request.stack], keeps: {}, command };
+  const why = `release ${(release ?? current)?.number}: ${release?.description ?? 'pin volumes'}`;
+  const entry = { action: 'stack deploy', subject: [request.stack], keeps: {}, why };
   const execute = (): Promise<ReleasePause | null> => runPhases(ws, swarm, planned, { ...options, ...recorded, run });
   const pause = await (release === null && data.pins.length === 0
     ? execute()

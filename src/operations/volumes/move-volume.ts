@@ -201,7 +201,8 @@ export async function runMove(
     },
   };
   try {
-    const operation = { action: 'volume move', subject: [...new Set([from, to])], keeps: { volumes } };
+    const why = `move ${volumes.join(', ')} to ${to}`;
+    const operation = { action: 'volume move', subject: [...new Set([from, to])], keeps: { volumes }, why };
     await withJournalEntry(swarm, operation, () => runPlan(ws, { steps, actions, managers: null, journal: 'caller' }));
   } catch (error) {
     const canUndo = copy?.targetHasData !== true && !isPinning && (from !== to || moves[0]?.how === 'copy');

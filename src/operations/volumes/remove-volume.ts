@@ -92,18 +92,22 @@ async function remove(ws: Workspace, access: VolumeAccess, request: RemoveReques
   const { volume, view } = await confirmPlan(ws, () => planRemoval(ws, access, request));
 
   await using session = await access.open(node);
-  await withJournalEntry(swarm, { action: 'volume rm', subject: [node], keeps: { volume } }, async () => {
-    await saveDataRecord(swarm, view);
-    // Without the label, a pinned service waits instead of starting with an empty volume.
-    if (view.hosts.some((host) => host.name === node && isPinned(host, volume)))
-      await swarm.cluster('nodes.label', { node, set: {}, unset: [pinLabel(volume)] });
-    await session.remove(volume);
-    await saveDataRecord(swarm, await observeNode(access, node));
-    // The operator has given up this data, so a later volume of that name replaces nothing.
-    await editDataRecord(swarm, (record) => {
-      for (const copy of record.get(volume)?.copies ?? []) if (copy.node === node) delete copy.bornAt;
-    });
-    await followVolumes(swarm, [volume], node, null);
-  });
+  await withJournalEntry(
+    swarm,
+    { action: 'volume rm', subject: [node], keeps: { volume }, why: `remove ${volume}` },
+    async () => {
+      await saveDataRecord(swarm, view);
+      // Without the label, a pinned service waits instead of starting with an empty volume.
+      if (view.hosts.some((host) => host.name === node && isPinned(host, volume)))
+        await swarm.cluster('nodes.label', { node, set: {}, unset: [pinLabel(volume)] });
+      await session.remove(volume);
+      await saveDataRecord(swarm, await observeNode(access, node));
+      // The operator has given up this data, so a later volume of that name replaces nothing.
+      await editDataRecord(swarm, (record) => {
+        for (const copy of record.get(volume)?.copies ?? []) if (copy.node === node) delete copy.bornAt;
+      });
+      await followVolumes(swarm, [volume], node, null);
+    },
+  );
   return volume;
 }

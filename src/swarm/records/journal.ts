@@ -134,8 +134,8 @@ export interface JournaledOperation {
   readonly subject: readonly string[];
   /** What a rerun needs in order to resume: the state before the first step. */
   readonly keeps: Readonly<Record<string, unknown>>;
-  /** The command as it was typed, so that others can rerun it. */
-  readonly command?: string;
+  /** What changes. For a resumable operation, the command as it was typed, so that others can rerun it. */
+  readonly why?: string;
 }
 
 /** How long an interrupted operation can be resumed, ms. After that, the same command starts a new one. */
@@ -187,8 +187,8 @@ export async function interruptedRun(
 /** Runs `act` inside a journal entry for the whole operation. */
 export function withJournalEntry<T>(
   swarm: Pick<Swarm, 'cluster'>,
-  { action, subject, keeps, command = '' }: JournaledOperation,
+  { action, subject, keeps, why = '' }: JournaledOperation,
   act: () => Promise<T>,
 ): Promise<T> {
-  return runInEntry(swarm, { action, on: subject, why: command }, act, () => JSON.stringify(keeps));
+  return runInEntry(swarm, { action, on: subject, why }, act, () => JSON.stringify(keeps));
 }

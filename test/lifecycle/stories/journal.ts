@@ -26,6 +26,13 @@ export const JOURNAL_STORIES = {
     ok('recover'),
     byBob(ok(JOURNAL, '02:0\\d:\\d\\dZ +belt kill +node3 +done[^]*04:0\\d:\\d\\dZ +belt recover .* are powered off')),
   ],
+  'the journal names the nodes of a recovery': [
+    start('db'),
+    ok('rm mg0 mg1 --allow-quorum-loss'),
+    { do: 'power-off', node: 'node3' },
+    ok('recover'),
+    ok(JOURNAL, 'belt recover +node\\[1:3\\],mg\\[0:2\\] +done'),
+  ],
   'the journal shows an interrupted run': [
     start('db'),
     killedAt('kill node3', 1),

@@ -268,8 +268,10 @@ export function restoreFrom(ws: Workspace, request: RestoreRequest, choose: Choo
       const options = { ...request, view, use, beforeSwitch };
 
       const replaced = await leased.during('restore', `Restoring volume ${volume}`, null, (report) =>
-        withJournalEntry(access.swarm, { action: 'volume restore', subject: [node], keeps: { volume } }, () =>
-          execute(leased, access, plan, usable, { ...options, report: (note) => report({ note }) }),
+        withJournalEntry(
+          access.swarm,
+          { action: 'volume restore', subject: [node], keeps: { volume }, why: `restore ${volume}` },
+          () => execute(leased, access, plan, usable, { ...options, report: (note) => report({ note }) }),
         ),
       );
       return {
