@@ -38,6 +38,13 @@ export function dateTime(at: number): string {
   return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${clock(at)}`;
 }
 
+export const dayOf = (at: number): string => new Date(at).toDateString();
+
+/** The time, with the date unless it is `today`, which comes from {@link dayOf}. */
+export function timestamp(at: number, today: string): string {
+  return Number.isNaN(at) || dayOf(at) === today ? clock(at) : dateTime(at);
+}
+
 /** An image reference without its digest, or the address of belt's image store. */
 export const shortImage = (image: string): string => image.replace(/@sha256:.*$|^127\.0\.0\.1:\d+\//g, '');
 

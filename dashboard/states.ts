@@ -1,5 +1,6 @@
 /** The names and colors of the states of nodes and services. */
 import { commandOfAction } from '../src/schemas/journal-actions.ts';
+import { number } from './format.ts';
 import type { NodeState, NodeView, Release, ReleaseView, ServiceView } from './model.ts';
 
 /** A color variable of `styles/colors.css`. Class `tone-NAME` selects it. */
@@ -37,7 +38,32 @@ export const isUnhealthy = ({ state }: ServiceView): boolean => ['failed', 'degr
 
 export const isUp = ({ state }: NodeView): boolean => !['down', 'unknown', 'unjoined'].includes(state);
 
-export const roleOf = ({ role, isLeader }: NodeView): string => (isLeader ? 'leader' : role);
+export function roleOf({ role, isLeader }: NodeView): string {
+  if (isLeader) return 'leader';
+  return role === 'unknown' ? 'unknown role' : role;
+}
+
+export interface NodeCounts {
+  readonly up: number;
+  readonly unknown: number;
+  readonly total: number;
+}
+
+/** Machines outside the swarm are not counted. */
+export function countNodes(nodes: readonly NodeView[]): NodeCounts {
+  const members = nodes.filter(({ state }) => state !== 'unjoined');
+  const unknown = members.filter(({ state }) => state === 'unknown').length;
+  return { up: members.filter(isUp).length, unknown, total: members.length };
+}
+
+/** A figure and its unit, such as `6` and `of 9 up`. While some nodes are unread, no share is stated. */
+export function describeCounts({ up, unknown, total }: NodeCounts): readonly [value: string, unit: string] {
+  if (unknown === 0) return [number(up), `of ${number(total)} up`];
+  if (unknown === total) return ['Unknown', ''];
+
+  const down = total - up - unknown;
+  return [number(up), `up, ${down > 0 ? `${number(down)} down, ` : ''}${number(unknown)} unknown`];
+}
 
 /** What filters and the search match. */
 export const nodeTexts = (node: NodeView): (string | null)[] => [

@@ -17,12 +17,10 @@ interface Metric {
   readonly format: (value: number | null) => string;
   /** The lowest top of the scale, so that noise does not look like load. */
   readonly floor: number;
-  readonly steps?: number[];
 }
 
-const BINARY = Array.from({ length: 50 }, (_, exponent) => 2 ** exponent);
 const CPU: Metric = { title: 'CPU', lines: [[1, 'notice', '']], format: percent, floor: 10 };
-const MEMORY: Metric = { title: 'Memory', lines: [[2, 'memory', '']], format: bytes, floor: 2 ** 20, steps: BINARY };
+const MEMORY: Metric = { title: 'Memory', lines: [[2, 'memory', '']], format: bytes, floor: 1e6 };
 const NETWORK: Metric = {
   title: 'Network',
   lines: [
@@ -30,14 +28,13 @@ const NETWORK: Metric = {
     [4, 'warning', 'out'],
   ],
   format: rate,
-  floor: 2 ** 10,
-  steps: BINARY,
+  floor: 1e3,
 };
 const HEIGHT = 132;
 /** The shortest time axis, in seconds. */
 const SPAN_MIN = 60;
 
-function options({ lines, format, floor, steps }: Metric, width: number, onHover: (at: number | null) => void) {
+function options({ lines, format, floor }: Metric, width: number, onHover: (at: number | null) => void) {
   const axis = { stroke: color('muted'), font: '11px system-ui, sans-serif', ticks: { show: false } };
   return {
     width,
@@ -62,7 +59,6 @@ function options({ lines, format, floor, steps }: Metric, width: number, onHover
         ...axis,
         size: 66,
         space: 20,
-        ...(steps && { incrs: steps }),
         grid: { stroke: color('line'), width: 1 },
         values: (_plot, values) => values.map(format),
       },

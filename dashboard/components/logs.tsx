@@ -2,8 +2,9 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 
+import { useCluster } from '../data/cluster.ts';
 import { type LogLine, useLogs } from '../data/logs.ts';
-import { clock, matcher } from '../format.ts';
+import { dayOf, matcher, timestamp } from '../format.ts';
 import { Card, Empty, Filter } from './basics.tsx';
 import { setParam } from '../route.ts';
 
@@ -12,21 +13,24 @@ const TERMINAL_CODES = /\u001b\[[\d;?]*[A-Za-z]/g;
 /** Control characters other than tabs, and those that reverse the text around them. */
 const CONTROLS = /(?!\t)[\p{Cc}\p{Bidi_Control}]/gu;
 
-/** Preact skips a node that it has already rendered, so each line is converted only once. */
-const rendered = new WeakMap<LogLine, VNode>();
+/** Preact skips a node that it has already rendered, so each line is converted only once a day. */
+const rendered = new WeakMap<LogLine, { readonly today: string; readonly node: VNode }>();
 
 /** The slot, or the node of a global service. */
 const slotOf = ({ task }: LogLine): string => task.slice(task.indexOf('.') + 1);
 
-function renderLine(line: LogLine): VNode {
-  const node = rendered.get(line) ?? (
+function renderLine(line: LogLine, today: string): VNode {
+  const known = rendered.get(line);
+  if (known?.today === today) return known.node;
+
+  const node = (
     <div key={line.id} class={line.stream}>
-      <time title={line.time}>{clock(Date.parse(line.time))}</time>
+      <time title={line.time}>{timestamp(Date.parse(line.time), today)}</time>
       <span class="task">{slotOf(line)}</span>
       <span>{line.text.replace(TERMINAL_CODES, '').replace(CONTROLS, '\ufffd')}</span>
     </div>
   );
-  rendered.set(line, node);
+  rendered.set(line, { today, node });
   return node;
 }
 
@@ -35,10 +39,11 @@ function Lines({ target, query }: { target: string; query: string }): VNode {
   const box = useRef<HTMLDivElement>(null);
   const [frozen, setFrozen] = useState<readonly LogLine[] | null>(null);
   const source = frozen ?? lines;
+  const today = dayOf(useCluster().now);
   const shown = useMemo(() => {
     const matches = matcher(query);
-    return source.filter(({ text }) => matches([text])).map(renderLine);
-  }, [source, query]);
+    return source.filter(({ text }) => matches([text])).map((line) => renderLine(line, today));
+  }, [source, query, today]);
   useLayoutEffect(() => {
     if (frozen === null && shown.length > 0) box.current?.scrollTo(0, box.current.scrollHeight);
   }, [shown, frozen]);
@@ -86,7 +91,7 @@ export function Logs({
       <select aria-label="Task" value={target} onChange={({ currentTarget }) => setTarget(currentTarget.value)}>
         {[...new Set([service, ...tasks, target])].map((name) => (
           <option key={name} value={name}>
-            {name === service ? 'All tasks' : name}
+            {name === service ? 'All tasks' : name.replace(`${service}.`, 'Task ')}
           </option>
         ))}
       </select>

@@ -5,7 +5,7 @@ import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { counted, number, percent } from '../format.ts';
 import type { NodeView } from '../model.ts';
 import { linkTo } from '../route.ts';
-import { datacenterTitle, isUp, NODE_STATES, roleOf, sortedGroups } from '../states.ts';
+import { countNodes, datacenterTitle, describeCounts, NODE_STATES, roleOf, sortedGroups } from '../states.ts';
 import { color, useTheme } from '../theme.ts';
 import { Card } from './basics.tsx';
 import { useWidth } from './use-width.ts';
@@ -138,14 +138,20 @@ function Cells({ nodes, coloring, pitch }: GroupProps & { pitch: number }): VNod
   );
 }
 
-const groupOf = ({ group, role }: NodeView): string => group ?? (role === 'machine' ? 'not in the swarm' : `${role}s`);
+const ROLE_GROUPS = { manager: 'managers', worker: 'workers', machine: 'not in the swarm', unknown: 'unknown role' };
+const groupOf = ({ group, role }: NodeView): string => group ?? ROLE_GROUPS[role];
+
+function summaryOf(nodes: readonly NodeView[]): string {
+  const counts = countNodes(nodes);
+  return counts.total === 0 ? '' : describeCounts(counts).join(' ');
+}
 
 export function NodeMap({ nodes, coloring }: GroupProps): VNode {
   const datacenters = useMemo(
     () =>
       sortedGroups(nodes, ({ datacenter }) => datacenter).map(([name, own]) => ({
         name,
-        summary: `${number(own.filter(isUp).length)} of ${number(own.length)} up`,
+        summary: summaryOf(own),
         groups: sortedGroups(own, groupOf)
           .map(([group, members]) => ({ group, members, isManagers: members[0]?.role === 'manager' }))
           .toSorted((a, b) => Number(b.isManagers) - Number(a.isManagers)),

@@ -1,17 +1,17 @@
 /** A list of problems, each with its commands. */
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
 
 import { counted } from '../format.ts';
 import type { Problem } from '../model.ts';
 import { linkTo } from '../route.ts';
+import { useViewState } from '../view-state.ts';
 import { Badge, Card, Command } from './basics.tsx';
 
 /** More problems would push the rest of the overview off the screen. */
 const FIRST = 5;
 
 export function Problems({ problems }: { problems: readonly Problem[] }): VNode | null {
-  const [showsAll, setShowsAll] = useState(false);
+  const [showsAll, setShowsAll] = useViewState('all problems', false);
   if (problems.length === 0) return null;
   const isCalm = problems.every(({ severity }) => severity === 'notice');
   return (

@@ -1,12 +1,12 @@
 /** The parts that the pages of a node and of a service share. */
 import type { ComponentChildren, VNode } from 'preact';
-import { useState } from 'preact/hooks';
 
 import { useCluster } from '../data/cluster.ts';
 import { bytes, duration, NONE, number, percent } from '../format.ts';
 import type { Details, Subject, TaskList, TaskView } from '../model.ts';
 import { linkTo } from '../route.ts';
 import type { Tone } from '../states.ts';
+import { useViewState } from '../view-state.ts';
 import { Badge, Card, Command, Empty, Link, Stale } from './basics.tsx';
 import { type Column, Table } from './table.tsx';
 
@@ -109,6 +109,7 @@ const COLUMNS: Readonly<Record<Subject['kind'], readonly Column<TaskView>[]>> = 
     { title: 'Task', sort: ({ name }) => name, cell: ({ name }) => name },
     {
       title: 'Node',
+      class: 'name',
       sort: ({ node }) => node ?? '',
       cell: ({ node }) => (node ? <Link kind="node" name={node} /> : NONE),
     },
@@ -123,7 +124,7 @@ function emptyText(list: TaskList | null): string {
 
 /** Replaced tasks are shown on request, except those that ended with an error. */
 export function Tasks({ kind, list }: { kind: Subject['kind']; list: TaskList | null }): VNode {
-  const [showsAll, setShowsAll] = useState(false);
+  const [showsAll, setShowsAll] = useViewState('replaced tasks', false);
   const tasks = list?.tasks.filter(({ isCurrent, error }) => showsAll || isCurrent || error !== null) ?? [];
   const toggle = (
     <label>

@@ -9,6 +9,8 @@ export type LogLine = LogEntry & { readonly id: number };
 const LINES_MAX = 1_000;
 const RENDER_MS = 250;
 const RETRY_MS = 3_000;
+/** The server accepts a stream before it reads the log. An error that repeats this soon stays, and does not flicker. */
+const SETTLE_MS = 1_500;
 
 async function readEntries(target: string, signal: AbortSignal, onEntry: (entry: LogEntry) => void): Promise<void> {
   const { body } = await request(`/api/logs?${new URLSearchParams({ target })}`, signal);
@@ -44,6 +46,7 @@ export function useLogs(target: string): { readonly lines: readonly LogLine[]; r
     const stop = new AbortController();
     let [buffer, nextId, isNewStream]: [LogLine[], number, boolean] = [[], 0, true];
     let timer: number | undefined;
+    let clearing: number | undefined;
     const render = (): void => {
       timer = undefined;
       buffer = buffer.toSorted((a, b) => (a.time < b.time ? -1 : Number(a.time > b.time))).slice(-LINES_MAX);
@@ -51,13 +54,13 @@ export function useLogs(target: string): { readonly lines: readonly LogLine[]; r
     };
     const add = (entry: LogEntry): void => {
       if (entry.stream === 'belt') {
+        clearTimeout(clearing);
         setMessage(entry.text);
         return;
       }
       // A new stream repeats the recent lines.
       if (isNewStream) {
         [buffer, isNewStream] = [[], false];
-        setMessage(null);
       }
       nextId += 1;
       buffer.push({ ...entry, id: nextId });
@@ -66,15 +69,18 @@ export function useLogs(target: string): { readonly lines: readonly LogLine[]; r
     const follow = async (): Promise<void> => {
       for (; !stop.signal.aborted; await sleep(RETRY_MS)) {
         isNewStream = true;
+        clearing = setTimeout(() => setMessage(null), SETTLE_MS);
         await readEntries(target, stop.signal, add).catch((error: unknown) => {
           if (!stop.signal.aborted) setMessage(error instanceof ApiError ? error.message : 'The log was disconnected');
         });
+        clearTimeout(clearing);
       }
     };
     void follow();
     return () => {
       stop.abort();
       clearTimeout(timer);
+      clearTimeout(clearing);
     };
   }, [target, isVisible]);
   return { lines, message };

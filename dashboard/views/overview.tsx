@@ -8,13 +8,26 @@ import { Problems } from '../components/problems.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { usePoll } from '../data/api.ts';
 import { useCluster } from '../data/cluster.ts';
-import { clock, counted, duration, NONE, number, price } from '../format.ts';
-import type { Change, Details, GroupView, JournalView, NodeView, Overview, QuorumView, SourceName } from '../model.ts';
+import { counted, dayOf, duration, NONE, number, price, timestamp } from '../format.ts';
+import type {
+  Change,
+  Details,
+  GroupView,
+  JournalView,
+  NodeView,
+  Overview,
+  QuorumView,
+  ServiceView,
+  SourceName,
+} from '../model.ts';
 import { linkTo, nodesLink } from '../route.ts';
 import {
   actionTitle,
   JOURNAL_STATES,
+  countNodes,
   datacenterTitle,
+  describeCounts,
+  type NodeCounts,
   isUnhealthy,
   isUp,
   NODE_STATES,
@@ -49,13 +62,16 @@ function marginOf({ reachable, needed }: QuorumView): string {
   return reachable === needed ? 'One failure loses quorum' : `${counted(reachable - needed, 'manager')} can fail`;
 }
 
-function toleranceOf({ survives }: QuorumView): string {
+function toleranceOf(survives: readonly string[]): string {
   if (survives.length === 0) return 'No datacenter can fail';
   return `One datacenter can fail: ${survives.map(datacenterTitle).join(', ')}`;
 }
 
 function QuorumFacts(quorum: QuorumView): VNode {
-  const { leader, reachable, needed } = quorum;
+  const { leader, reachable, needed, survives } = quorum;
+  // The managers may still have a leader that this computer cannot reach.
+  if (reachable === 0) return <>No manager answers</>;
+
   return (
     <>
       {marginOf(quorum)}
@@ -67,10 +83,10 @@ function QuorumFacts(quorum: QuorumView): VNode {
           Leader: <Link kind="node" name={leader} />
         </>
       )}
-      {leader !== null && reachable > needed && (
+      {survives !== null && reachable > needed && (
         <>
           <br />
-          {toleranceOf(quorum)}
+          {toleranceOf(survives)}
         </>
       )}
     </>
@@ -122,22 +138,45 @@ function LastBackup(): VNode {
   );
 }
 
+function Services(): VNode {
+  const { services, sources } = useCluster();
+  const count = (state: ServiceView['state']): number => services.filter((one) => one.state === state).length;
+  const tasks = services.reduce((sum, { running }) => sum + running, 0);
+  // Without the managers' list, the agents report only running tasks.
+  const isListed = sources.services.at !== null;
+
+  const notes = (['stopped', 'updating'] as const).flatMap((state) =>
+    count(state) === 0 ? [] : `${number(count(state))} ${state}`,
+  );
+  if (isListed || tasks > 0) notes.push(`${counted(tasks, 'task')} running`);
+
+  return (
+    <Figure
+      title="Services"
+      source="services"
+      value={isListed ? number(count('healthy') + count('completed')) : 'Unknown'}
+      unit={isListed ? `of ${number(services.length)} healthy` : ''}
+      tone={services.some(isUnhealthy) && 'warning'}
+    >
+      {notes.join(', ')}
+    </Figure>
+  );
+}
+
 function Figures(): VNode {
-  const { overview, nodes, services, sources } = useCluster();
+  const { overview, nodes, sources } = useCluster();
   const { quorum, hasEngines } = overview;
   const members = nodes.filter(({ state }) => state !== 'unjoined');
   const datacenters = new Set(members.map(({ datacenter }) => datacenter)).size;
-  const unhealthy = services.filter(isUnhealthy).length;
-  // Without the managers' list, the agents report only running tasks.
-  const isListed = sources.services.at !== null;
-  const tasks = services.reduce((sum, { running }) => sum + running, 0);
+  const [nodesUp, nodesUnit] = describeCounts(countNodes(members));
+  const noQuorum = sources.managers.at === null ? 'Unknown' : NONE;
   return (
     <div class="figures">
       {!isOneServer(nodes) && (
         <Figure
           title="Quorum"
           source="managers"
-          value={quorum === null ? NONE : number(quorum.reachable)}
+          value={quorum === null ? noQuorum : number(quorum.reachable)}
           unit={quorum === null ? '' : `of ${counted(quorum.voters, 'manager')}`}
           tone={
             quorum && quorum.reachable < quorum.voters && (quorum.reachable < quorum.needed ? 'critical' : 'warning')
@@ -149,25 +188,15 @@ function Figures(): VNode {
       <Figure
         title="Nodes"
         source="nodes"
-        value={number(members.filter(isUp).length)}
-        unit={`of ${number(members.length)} up`}
+        value={nodesUp}
+        unit={nodesUnit}
         tone={members.some(({ state }) => state === 'down') && 'warning'}
       >
         {members.length === 1
           ? members.map(({ name }) => <Link key={name} kind="node" name={name} />)
           : `In ${counted(datacenters, 'datacenter')}`}
       </Figure>
-      {hasEngines && (
-        <Figure
-          title="Services"
-          source="services"
-          value={isListed ? number(services.length - unhealthy) : NONE}
-          unit={isListed ? `of ${number(services.length)} healthy` : ''}
-          tone={unhealthy > 0 && 'warning'}
-        >
-          {(isListed || tasks > 0) && `${counted(tasks, 'task')} running`}
-        </Figure>
-      )}
+      {hasEngines && <Services />}
       <FullestDisk />
       <LastBackup />
       {overview.price && (
@@ -196,19 +225,28 @@ function mean(nodes: readonly NodeView[], key: 'cpu' | 'memory'): number | null 
   return values.length === 0 ? null : Math.round(values.reduce((sum, value) => sum + value, 0) / values.length);
 }
 
-const Count = ({ have, want }: { have: number; want: number }): VNode => (
-  <span class="meter">
-    <Bar value={want === 0 ? 0 : (100 * have) / want} tone={have < want ? 'warning' : 'ok'} />
-    <span>
-      {number(have)}/{number(want)}
+function Count({ up, unknown, total }: NodeCounts): VNode {
+  if (unknown > 0)
+    return (
+      <span class="muted">
+        {up === 0 ? `${number(unknown)} unknown` : `${number(up)} up, ${number(unknown)} unknown`}
+      </span>
+    );
+
+  return (
+    <span class="meter">
+      <Bar value={total === 0 ? 0 : (100 * up) / total} tone={up < total ? 'warning' : 'ok'} />
+      <span>
+        {number(up)}/{number(total)}
+      </span>
     </span>
-  </span>
-);
+  );
+}
 
 function Managers({ name, nodes }: Datacenter): VNode {
   const { quorum } = useCluster().overview;
   const managers = nodes.filter(({ role }) => role === 'manager');
-  const isCritical = quorum?.leader != null && managers.some(isUp) && !quorum.survives.includes(name);
+  const isCritical = quorum?.survives != null && managers.some(isUp) && !quorum.survives.includes(name);
   return (
     <span class="chips">
       {managers.map(({ name, state, isLeader }) => (
@@ -232,7 +270,7 @@ function Datacenters(): VNode {
   const columns: Column<Datacenter>[] = [
     { title: 'Datacenter', cell: ({ name }) => <a href={nodesLink(`datacenter=${name}`)}>{datacenterTitle(name)}</a> },
     { title: 'Managers', class: 'text', cell: (row) => <Managers {...row} /> },
-    { title: 'Nodes up', cell: ({ nodes }) => <Count have={nodes.filter(isUp).length} want={nodes.length} /> },
+    { title: 'Nodes up', cell: ({ nodes }) => <Count {...countNodes(nodes)} /> },
     { title: 'CPU', class: 'wide', cell: ({ nodes }) => <Meter value={mean(nodes, 'cpu')} /> },
     { title: 'Memory', class: 'wide', cell: ({ nodes }) => <Meter value={mean(nodes, 'memory')} /> },
   ];
@@ -263,7 +301,7 @@ const GROUP_COLUMNS: readonly Column<GroupView>[] = [
     ),
   },
   { title: 'Role', cell: ({ role }) => role },
-  { title: 'Ready', cell: ({ ready, desired }) => <Count have={ready} want={desired} /> },
+  { title: 'Ready', cell: ({ ready, unknown, desired }) => <Count up={ready} unknown={unknown} total={desired} /> },
 ];
 
 const DAY_MS = 86_400_000;
@@ -290,7 +328,7 @@ function Changes(): VNode {
       <ol class="changes">
         {changes.map(({ at, severity, text }) => (
           <li key={`${at} ${text}`}>
-            <time>{clock(at)}</time>
+            <time>{timestamp(at, dayOf(now))}</time>
             <span class={`key tone-${severity === 'resolved' ? 'ok' : severity}`}>
               {severity === 'resolved' ? `Resolved: ${text}` : text}
             </span>

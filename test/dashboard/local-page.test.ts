@@ -107,6 +107,8 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
     await textOf(card(page, 'Recent operations')).toMatch(/May be outdated([\s\S]*belt kill mg\d[\s\S]*?done){2}/);
     const journal = await site.belt(['swarm', 'journal']);
     expect(journal.stdout).toMatch(/belt backup create([\s\S]*belt kill +mg\d +done){2}/);
+    expect(journal.stdout).toMatch(/belt create +mg\[0:2\],node1 [\s\S]*belt swarm form +mg\[0:2\] +done/);
+    expect(journal.stdout).toMatch(/label +node1 +done .* set note=/);
     expect(journal.stderr).toContain('may be incomplete');
 
     await open('nodes');
@@ -118,6 +120,7 @@ describe.skipIf(skipsBrowser)('on a local swarm', { timeout: 120_000 }, () => {
     await textOf(card(page, 'Quorum')).toContain('3 of 3 managers');
     await textOf(card(page, 'Recent changes')).toContain('Resolved: The swarm has lost quorum');
     await expect.poll(() => card(page, 'Nodes').locator('.stale').count(), WAIT).toBe(0);
+    await textOf(card(page, 'Nodes')).toContain('4 of 4 up');
   });
 
   test('exits with 0 at Ctrl-C, and the page keeps the last state', async () => {

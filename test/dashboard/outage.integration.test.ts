@@ -1,4 +1,5 @@
 /** The page during outages, and its navigation, in Chromium on simulated clusters. */
+import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { BeltError } from '../../src/errors.ts';
@@ -98,6 +99,7 @@ describe.skipIf(skipsBrowser)('in an outage', { timeout: 90_000 }, () => {
     cluster.balancers = () => Promise.reject(new BeltError('failed', 'The cloud is unreachable'));
     const { page, open } = await showForTest(cluster, onTestFinished);
     await textOf(card(page, 'Last backup')).toMatch(/Unavailable\s+Unknown/);
+    await textOf(card(page, 'Quorum')).toMatch(/0 of 3 managers\s+No manager answers$/);
     await textOf(card(page, 'Applications')).toMatch(/shop[\s\S]*Unknown/);
 
     const views = {
@@ -105,6 +107,7 @@ describe.skipIf(skipsBrowser)('in an outage', { timeout: 90_000 }, () => {
       data: /Volumes\s+Unavailable[\s\S]*Backups\s+Unavailable\s+Schedule unknown/,
       stacks: /Unavailable/,
       journal: /Unavailable/,
+      nodes: /unknown role 2\s+db4/,
       services: /Load balancers\s+Unavailable[\s\S]*Domains\s+Unavailable/,
       'stacks/shop': /Releases\s+Unavailable[\s\S]*Volumes\s+Unavailable/,
     };
@@ -112,6 +115,76 @@ describe.skipIf(skipsBrowser)('in an outage', { timeout: 90_000 }, () => {
       await open(view);
       await textOf(page.locator('main')).toMatch(expected);
       await textOf(page.locator('main')).not.toMatch(/No \w+ found|No volumes|No operation|Not scheduled|None/);
+    }
+  });
+});
+
+describe.skipIf(skipsBrowser)('with failing services', { timeout: 90_000 }, () => {
+  const cluster = new SimulatedCluster({ services: 10, stacks: ['customer-portal-staging-europe', 'billing'] });
+  const service = 'customer-portal-staging-europe_worker';
+  let page, open;
+
+  beforeAll(async () => {
+    for (const { name } of cluster.services.slice(0, 7)) cluster.failing.set(name, 'task: non-zero exit (1)');
+    cluster.services.at(-1).replicas = 0;
+    ({ page, open } = await show(cluster));
+  });
+
+  test('a stopped service is not counted as healthy', async () => {
+    await textOf(card(page, 'Services')).toMatch(/2 of 10 healthy\s+1 stopped/);
+  });
+
+  test('Back keeps the list of problems expanded', async () => {
+    await page.getByRole('button', { name: 'Show 2 more problems' }).click();
+    await card(page, 'Problems').getByRole('link').last().click();
+    await card(page, 'Tasks').waitFor();
+
+    await page.goBack();
+    await textOf(card(page, 'Problems')).toContain('Show fewer');
+  });
+
+  test('the axes of sizes have round steps', async () => {
+    await page.evaluate(() => {
+      globalThis.labels = [];
+      CanvasRenderingContext2D.prototype.fillText = (text) => globalThis.labels.push(text);
+    });
+    await open('nodes/web1');
+    await textOf(card(page, 'Memory')).toContain('of 8.59GB');
+
+    const sizes = () => page.evaluate(() => globalThis.labels.splice(0).filter((text) => text.endsWith('GB')));
+    await expect.poll(sizes, WAIT).toEqual(expect.arrayContaining([expect.stringMatching(/^\dGB$/)]));
+  });
+
+  test("a log's error disappears once a stream stays connected, and an old line has its date", async () => {
+    const output = Promise.withResolvers();
+    cluster.followLogs = () => Promise.reject(new BeltError('unreachable', 'web1 is unreachable'));
+    await open(`services/${service}`);
+    await textOf(card(page, 'Logs')).toContain('web1 is unreachable');
+
+    cluster.followLogs = async ({ signal, onEntry }) => {
+      await output.promise;
+      await onEntry({ task: `${service}.1`, stream: 'stdout', time: '2026-01-15T12:00:00Z', text: 'Starting' });
+      await once(signal, 'abort');
+    };
+    await textOf(card(page, 'Logs')).not.toContain('unreachable');
+
+    output.resolve();
+    await textOf(page.getByRole('log')).toMatch(/^2026-01-1\d \d\d:\d\d:00[\s\S]*Starting/);
+  });
+
+  test('a long name pushes nothing off a card on a phone', async () => {
+    const clipped = () =>
+      [...document.querySelectorAll('.card, .card > header, .table')]
+        .filter((box) => box.scrollWidth > box.clientWidth)
+        .map((box) => box.closest('.card').querySelector('h2').textContent);
+    await page.setViewportSize({ width: 390, height: 800 });
+    await card(page, 'Tasks').getByRole('link', { name: 'Log', exact: true }).first().click();
+    await expect.poll(() => page.evaluate(clipped), WAIT).toEqual([]);
+
+    for (const [view, title] of Object.entries({ '': 'Applications', 'nodes/web1': 'Tasks', data: 'Volumes' })) {
+      await open(view);
+      await card(page, title).locator('td').first().waitFor();
+      await expect.poll(() => page.evaluate(clipped), WAIT).toEqual([]);
     }
   });
 });

@@ -146,7 +146,14 @@ describe.concurrent('state', () => {
         backup: { at: expect.any(Number), everyMs: null },
         problems: [],
       });
-      expect(overview.groups).toContainEqual({ name: 'web', role: 'worker', ready: 5, desired: 5, paused: null });
+      expect(overview.groups).toContainEqual({
+        name: 'web',
+        role: 'worker',
+        ready: 5,
+        unknown: 0,
+        desired: 5,
+        paused: null,
+      });
       expect(tables.services.rows[0]).toMatchObject({ state: 'healthy', running: 3, cpu: expect.any(Number) });
     });
     expect(cluster.requests).not.toContain('/tasks');
@@ -201,6 +208,21 @@ describe.concurrent('state', () => {
       });
       const resolved = overview.changes.filter(({ severity }) => severity === 'resolved');
       expect(resolved).toMatchObject([{ text: expect.stringContaining('mg2') }]);
+    });
+  });
+
+  test.for(['second', 'first'])('machines without a swarm inherit nothing, with the ID %s', async (id, context) => {
+    const cluster = new SimulatedCluster();
+    const server = await serveForTest(cluster, context.onTestFinished);
+    await server.until('/api/state', ({ overview, tables }) => {
+      expect(overview.backup.at).not.toBeNull();
+      expect([tables.services.rows.length, tables.backups.rows.length]).toEqual([5, 2]);
+    });
+
+    Object.assign(cluster, { id, nodes: [], machines: { mg0: cluster.machines.mg0 } });
+    await server.until('/api/state', ({ overview, tables }) => {
+      expect(tables.nodes.rows).toMatchObject([{ name: 'mg0', state: 'unjoined' }]);
+      expect([overview.backup.at, tables.backups.rows, tables.releases.rows]).toEqual([null, [], []]);
     });
   });
 

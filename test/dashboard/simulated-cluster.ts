@@ -8,13 +8,15 @@ import { deflateRawSync, gzipSync } from 'node:zlib';
 import { BeltError } from '../../src/errors.ts';
 import { priceKey } from '../../src/operations/dashboard/cluster/prices.ts';
 import { counter, formatMetrics, gauge } from '../../src/planning/metrics/exposition.ts';
-import { hasQuorum, quorumError } from '../../src/planning/swarm/survey.ts';
+import { hasQuorum, noSwarm, quorumError } from '../../src/planning/swarm/survey.ts';
 import { volumeViews } from '../../src/operations/dashboard/view/volumes.ts';
 
 /** Occurs in every service's environment, command and labels, and in the releases and the journal. */
 export const SECRET = 'hunter2-must-not-leak';
 
 const GB = 2 ** 30;
+/** What ext4 reserves for root on a disk of 160 GB. */
+const RESERVED_GB = 8;
 const REGIONS = ['fra1', 'nyc3', 'sgp1'];
 const KINDS = ['web', 'api', 'worker', 'cache', 'db'];
 const STACKS = ['shop', 'billing', 'search', 'mail'];
@@ -24,6 +26,7 @@ const overWire = (value) => JSON.parse(JSON.stringify(value));
 
 export class SimulatedCluster {
   name = 'shop';
+  id = 'first';
   /** Names of the machines that do not respond. */
   down = new Set();
   /** Error messages by the name of a service whose tasks fail. */
@@ -41,7 +44,7 @@ export class SimulatedCluster {
   openLogs = 0;
   logText = (line) => `GET /products/${(line * 37) % 900} 200 ${3 + ((line * 7) % 40)}ms`;
 
-  constructor({ managers = 3, workers = 6, services = 5, replicas = 3 } = {}) {
+  constructor({ managers = 3, workers = 6, services = 5, replicas = 3, stacks = STACKS } = {}) {
     const names = ['mg0', 'mg1', 'mg2'].slice(0, managers);
     for (let index = 0; index < workers; index += 1) names.push(`${index % 4 === 3 ? 'db' : 'web'}${index + 1}`);
     this.nodes = names.map((name, index) => ({
@@ -68,7 +71,7 @@ export class SimulatedCluster {
     );
     this.services = Array.from({ length: services }, (_, index) => {
       const [number, kind] = [Math.floor(index / KINDS.length), KINDS[index % KINDS.length]];
-      const stack = STACKS[number] ?? `stack${number}`;
+      const stack = stacks[number] ?? `stack${number}`;
       return { name: `${stack}_${kind}`, stack, kind, replicas };
     });
     this.tasks = this.services.flatMap((service, index) =>
@@ -92,8 +95,8 @@ export class SimulatedCluster {
   };
 
   inventory() {
-    const { machines, isCurrent } = this;
-    return { machines, isCurrent, backupAt: null };
+    const { id, machines, isCurrent } = this;
+    return { id, machines, isCurrent, backupAt: null };
   }
 
   prices = async () =>
@@ -179,6 +182,7 @@ export class SimulatedCluster {
 
   async #answer(produce) {
     await sleep(5);
+    if (this.nodes.length === 0) throw noSwarm();
     if (!hasQuorum(this.#survey())) throw quorumError(this.#survey());
     return overWire(produce());
   }
@@ -315,6 +319,7 @@ export class SimulatedCluster {
         value,
       ]);
     const root = { mountpoint: '/' };
+    const availableGb = this.freeGb.get(name) ?? 140 - 90 * ((seed * 7) % 1);
     return formatMetrics([
       gauge('node_time_seconds', 'Time', time),
       counter(
@@ -330,9 +335,8 @@ export class SimulatedCluster {
       gauge('node_memory_MemAvailable_bytes', 'Memory', (6 - 5 * share + 0.2 * Math.sin(time / 140)) * GB),
       gauge('belt_data_filesystem_info', 'Disk', [[root, 1]]),
       gauge('node_filesystem_size_bytes', 'Disk', [[root, 160 * GB]]),
-      gauge('node_filesystem_free_bytes', 'Disk', [
-        [root, (this.freeGb.get(name) ?? 140 - 90 * ((seed * 7) % 1)) * GB],
-      ]),
+      gauge('node_filesystem_free_bytes', 'Disk', [[root, (availableGb + RESERVED_GB) * GB]]),
+      gauge('node_filesystem_avail_bytes', 'Disk', [[root, availableGb * GB]]),
       counter('node_network_receive_bytes_total', 'Traffic', [[{ device: 'eth0' }, count(share * 9e5)]]),
       counter('node_network_transmit_bytes_total', 'Traffic', [[{ device: 'eth0' }, count(share * 2e6)]]),
       gauge(

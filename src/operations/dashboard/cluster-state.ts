@@ -1,7 +1,7 @@
 /** Answers the page's questions from what the watcher has read. */
 import { systemClock } from '../../concurrency/clock.ts';
 import { Waiters } from '../../concurrency/waiters.ts';
-import { asBeltError } from '../../errors.ts';
+import { asBeltError, BeltError } from '../../errors.ts';
 import { quoted } from '../../hint.ts';
 import type { ClusterAccess, Session } from './cluster/access.ts';
 import type { LogRequest } from './cluster/logs.ts';
@@ -37,7 +37,7 @@ const WAIT_MS = 2_000;
 export class ClusterState {
   readonly #access: ClusterAccess;
   readonly #signal: AbortSignal;
-  readonly #watcher: Watcher;
+  #watcher: Watcher;
   readonly #session: Session;
   readonly #requests = new Waiters(systemClock);
   readonly #nodes = new VersionedTable<NodeView>();
@@ -48,7 +48,7 @@ export class ClusterState {
   readonly #backups = new VersionedTable<BackupView>();
   readonly #balancers = new VersionedTable<BalancerView>();
   readonly #domains = new VersionedTable<DomainView>();
-  readonly #changes = new ChangeLog();
+  #changes = new ChangeLog();
   #overview: Overview | null = null;
   #version = 0;
   #hasNews = true;
@@ -57,13 +57,26 @@ export class ClusterState {
   constructor(access: ClusterAccess, signal: AbortSignal) {
     this.#access = access;
     this.#signal = signal;
-    this.#session = access.session();
-    this.#watcher = new Watcher(access, signal);
-    this.#watcher.start(() => {
+    this.#session = access.session(signal);
+    this.#watcher = this.#startWatcher();
+    signal.addEventListener('abort', () => this.#requests.wake(), { once: true });
+  }
+
+  /** A source keeps its last result, so another cluster under the same name gets new sources. */
+  #startWatcher(): Watcher {
+    const replaced = new AbortController();
+    const watcher = new Watcher(this.#access, AbortSignal.any([this.#signal, replaced.signal]));
+
+    watcher.start(() => {
+      if (watcher.isObsolete) {
+        replaced.abort(new BeltError('interrupted', 'The cluster was replaced'));
+        this.#changes = new ChangeLog();
+        this.#watcher = this.#startWatcher();
+      }
       this.#hasNews = true;
       this.#requests.wake();
     });
-    signal.addEventListener('abort', () => this.#requests.wake(), { once: true });
+    return watcher;
   }
 
   /** Resolves with what has changed after version `since`. Waits briefly if nothing has. */

@@ -38,8 +38,8 @@ export interface Load {
 
 export interface NodeView {
   readonly name: string;
-  /** A `machine` has not joined, or no manager can report its role. */
-  readonly role: 'manager' | 'worker' | 'machine';
+  /** A `machine` has not joined. The role is `unknown` until a manager has listed the nodes. */
+  readonly role: 'manager' | 'worker' | 'machine' | 'unknown';
   readonly isLeader: boolean;
   readonly state: NodeState;
   /** Why the node is down. */
@@ -159,6 +159,8 @@ export interface GroupView {
   readonly name: string;
   readonly role: 'manager' | 'worker' | 'none';
   readonly ready: number;
+  /** The nodes whose state has not been read. */
+  readonly unknown: number;
   readonly desired: number;
   /** Why the group is paused. */
   readonly paused: string | null;
@@ -169,8 +171,8 @@ export interface QuorumView {
   readonly voters: number;
   readonly reachable: number;
   readonly needed: number;
-  /** The datacenters whose loss, one at a time, leaves a quorum. */
-  readonly survives: readonly string[];
+  /** The datacenters whose loss, one at a time, leaves a quorum. Null without the leader's report. */
+  readonly survives: readonly string[] | null;
 }
 
 /** Something that happened while the dashboard was open. */

@@ -21,6 +21,8 @@ import { diagnoseOutage, type Outage } from '../../recovery/recover/explain-outa
 
 /** What the cluster's files on this computer record. */
 export interface Inventory {
+  /** Differs between clusters of the same name. */
+  readonly id: string;
   readonly machines: Readonly<Record<string, Machine>>;
   /** Whether a command without `--cluster` selects this cluster. */
   readonly isCurrent: boolean;
@@ -36,8 +38,8 @@ export interface ClusterAccess {
   /** What the checks know of this computer. */
   readonly workspace: WorkspaceView;
   inventory(): Inventory;
-  /** Each session has its own connections and its own view of the managers. */
-  session(): Session;
+  /** Each session has its own connections and its own view of the managers. They close when `signal` fires. */
+  session(signal: AbortSignal): Session;
   prices(): Promise<Prices>;
   volumes(swarm: Swarm, previous: readonly VolumeView[] | null): Promise<VolumeView[]>;
   /** `state` is the cluster's record, or the failure to read it. */
@@ -52,7 +54,7 @@ export interface ClusterAccess {
 /** A running command rewrites the cluster's files many times. Each reload reconnects, so it waits up to this long. */
 const HOLD_MS = 60_000;
 
-/** Throws `unknown_cluster`. Sessions close when the workspace's signal fires. */
+/** Throws `unknown_cluster`. */
 export function accessCluster(origin: Workspace): ClusterAccess {
   const { name, files } = requireCluster(origin);
   // The name is pinned, so that `belt use` in another terminal does not switch the page. Nothing prints or prompts.
@@ -71,7 +73,11 @@ export function accessCluster(origin: Workspace): ClusterAccess {
   const cluster = (): ClusterView => {
     const stamp = watched.map(modifiedAt).join();
     const isHeld = last !== null && existsSync(files.lock) && Date.now() - last.at < HOLD_MS;
-    if (last === null || (last.stamp !== stamp && !isHeld)) last = { stamp, view: requireCluster(ws), at: Date.now() };
+    if (last !== null && (last.stamp === stamp || isHeld)) return last.view;
+
+    // If the cluster has been removed, the lock of its successor must not bring the former view back.
+    last = null;
+    last = { stamp, view: requireCluster(ws), at: Date.now() };
     return last.view;
   };
   return {
@@ -79,13 +85,15 @@ export function accessCluster(origin: Workspace): ClusterAccess {
     workspace: ws,
     inventory() {
       const newestBackup = localBackups(files).at(-1);
+      const { state } = cluster();
       return {
-        machines: cluster().state.machines,
+        id: state.cluster.id,
+        machines: state.machines,
         isCurrent: readCurrent(ws.home).cluster === name,
         backupAt: newestBackup === undefined ? null : modifiedAt(newestBackup),
       };
     },
-    session: () => openSession(ws, cluster),
+    session: (signal) => openSession(workspace(AbortSignal.any([ws.signal, signal])), cluster),
     prices: () => readPrices(ws, Object.values(cluster().state.machines)),
     volumes: (swarm, previous) => readVolumes(swarm, ws.signal, previous),
     backups: (state) => readBackups(ws, state),

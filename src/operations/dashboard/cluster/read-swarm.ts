@@ -135,7 +135,7 @@ export async function readHostnames(swarm: Swarm, signal: AbortSignal): Promise<
 }
 
 export interface Groups {
-  readonly groups: readonly Omit<GroupView, 'ready'>[];
+  readonly groups: readonly Omit<GroupView, 'ready' | 'unknown'>[];
   /** The group of each name that a machine can have. */
   readonly owners: ReadonlyMap<string, string>;
 }

@@ -32,7 +32,7 @@ import { Usage } from './usage.ts';
 import { readStacks } from './releases.ts';
 import { readDomains } from './resources.ts';
 import { isAgentDown } from '../../../planning/nodes/liveness.ts';
-import { failureIn, isBeltError } from '../../../errors.ts';
+import { failureIn, isBeltError, NO_SWARM } from '../../../errors.ts';
 import { hasQuorum } from '../../../planning/swarm/survey.ts';
 import type { Outage } from '../../recovery/recover/explain-outage.ts';
 import type { Examination } from './doctor.ts';
@@ -76,6 +76,7 @@ export class Watcher {
   readonly #signal: AbortSignal;
   readonly #visitors = new Waiters(systemClock);
   #visitedAt = Date.now();
+  #clusterId: string | undefined;
   /** What the dependent sources last saw, by trigger. */
   readonly #seen = new Map<string, unknown>();
 
@@ -92,6 +93,7 @@ export class Watcher {
     this.#signal.addEventListener('abort', () => this.#visitors.wake(), { once: true });
     for (const source of Object.values(this.sources))
       void source.run(this.#signal, whenWatched, () => {
+        this.#clusterId ??= this.sources.machines.value?.id;
         this.#refreshDependents();
         onResult();
       });
@@ -113,6 +115,13 @@ export class Watcher {
     return managers.value?.status?.engines != null || !!nodes.value?.nodes.some(({ engine }) => engine === 'docker');
   }
 
+  /** Whether the sources hold results of a cluster or swarm that no longer exists. */
+  get isObsolete(): boolean {
+    const { machines, managers, nodes } = this.sources;
+    if (machines.value?.id !== this.#clusterId) return true;
+    return managers.value?.survey.voters.length === 0 && nodes.value !== null && nodes.error?.reason === NO_SWARM;
+  }
+
   get #hasLostQuorum(): boolean {
     const managers = this.sources.managers.value;
     return managers?.error != null && managers.survey.voters.length > 0 && !hasQuorum(managers.survey);
@@ -132,7 +141,7 @@ export class Watcher {
   #createSources(access: ClusterAccess, signal: AbortSignal): Sources {
     /** A read through the managers. It looks for the leader first, because the last one may be gone. */
     const viaManagers = <T>(read: (swarm: Swarm, previous: T | null) => Promise<T>) => {
-      const session = access.session();
+      const session = access.session(signal);
       return (previous: T | null): Promise<T> =>
         session((swarm) => {
           swarm.forgetSurvey();
@@ -150,7 +159,7 @@ export class Watcher {
       await swarm.learnRevoked();
       return access.doctor();
     });
-    const direct = access.session();
+    const direct = access.session(signal);
     const readUsage = async (): Promise<Usage> => {
       await direct((swarm) => {
         // A census also reloads the pinned keys and revocations. The load does not wait for the managers.
@@ -224,11 +233,11 @@ export class Watcher {
     return this.hasEngines || nodes.some(({ engine }) => engine === 'docker');
   }
 
-  /** The nodes that may respond. Without a list from the managers, these are the machines. */
+  /** The nodes that may respond. If the managers' list has failed or is overdue, these are the machines. */
   #namesToSample(): string[] {
     const { nodes, machines } = this.sources;
     if (nodes.value !== null) return nodes.value.nodes.flatMap((row) => (isAgentDown(row) ? [] : row.name));
-    return nodes.error === null ? [] : Object.keys(machines.value?.machines ?? {});
+    return nodes.freshness(Date.now()).stale === null ? [] : Object.keys(machines.value?.machines ?? {});
   }
 
   /** A change that a cheap source sees triggers the expensive reads that it affects. */

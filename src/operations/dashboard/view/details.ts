@@ -1,6 +1,9 @@
 /** The facts, commands and history on the page of a node or service. Pure. */
 import { cmd } from '../../../errors.ts';
 import { type Command, formatCommand } from '../../../hint.ts';
+import type { Machine } from '../../../machines/machine.ts';
+import { diskPercent, type NodeUsage } from '../../../planning/metrics/usage.ts';
+import type { NodeRow } from '../../../schemas/shapes.ts';
 import { priceKey } from '../cluster/prices.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { Details, Subject } from '../model.ts';
@@ -24,7 +27,6 @@ function nodeDetails(
   const row = nodes?.nodes.find((node) => node.name === name);
   const load = usage?.nodes.get(name);
   const price = machine && prices?.get(priceKey(machine));
-  const isActive = (row?.availability ?? 'active') === 'active';
   return {
     facts: known({
       'Host name': hostnames?.get(row?.dockerId ?? ''),
@@ -32,7 +34,7 @@ function nodeDetails(
       'Price per hour': price ? price.toFixed(4) : null,
       CPUs: load?.cpus.toString(),
       Memory: load && `${formatBytes(load.memoryBytes)} of ${formatBytes(load.memoryTotalBytes)}`,
-      Disk: load && `${formatBytes(load.diskBytes)} of ${formatBytes(load.diskTotalBytes)}`,
+      Disk: load && describeDisk(load),
       'Public address': machine?.publicIpv4,
       'Private address': machine?.privateIpv4,
       'Mesh address': row?.nodeAddress,
@@ -41,15 +43,26 @@ function nodeDetails(
       Joined: row && `${row.joinedAt.slice(0, 16).replace('T', ' ')} UTC`,
       'Load unavailable': usage?.failures.get(name)?.message,
     }),
-    commands: lines({
-      'Open a shell': cmd`belt ssh ${name}`,
-      "Read the agent's log": cmd`belt logs ${name}`,
-      ...(isActive
-        ? { 'Preview a drain': cmd`belt swarm drain ${name} --dry-run` }
-        : { 'Accept tasks again': cmd`belt swarm activate ${name}` }),
-    }),
+    commands: lines({ ...machineCommands(name, machine), ...swarmCommands(row) }),
     memoryTotalBytes: load?.memoryTotalBytes ?? null,
   };
+}
+
+function describeDisk(load: NodeUsage): string {
+  const used = `${formatBytes(load.diskBytes)} of ${formatBytes(load.diskTotalBytes)}`;
+  return `${used} (${diskPercent(load)}%), ${formatBytes(load.diskFreeBytes)} available`;
+}
+
+function machineCommands(name: string, machine: Machine | undefined): Record<string, Command> {
+  if (machine?.status === 'off') return { 'Start the machine': cmd`belt start ${name}` };
+  return { 'Open a shell': cmd`belt ssh ${name}`, "Read the agent's log": cmd`belt logs ${name}` };
+}
+
+/** None for a machine that the managers have not listed as a node. */
+function swarmCommands(row: NodeRow | undefined): Record<string, Command> {
+  if (row === undefined) return {};
+  if (row.availability !== 'active') return { 'Accept tasks again': cmd`belt swarm activate ${row.name}` };
+  return { 'Preview a drain': cmd`belt swarm drain ${row.name} --dry-run` };
 }
 
 function serviceDetails({ services }: Observed, name: string): Omit<Details, 'history'> {

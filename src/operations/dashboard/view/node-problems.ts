@@ -3,7 +3,7 @@ import { cmd } from '../../../errors.ts';
 import { type Command, formatCommand, RECOVER } from '../../../hint.ts';
 import { compressNames } from '../../../range/compress.ts';
 import { counted } from '../../../range/counted.ts';
-import type { NodeView, Problem } from '../model.ts';
+import type { Problem } from '../model.ts';
 
 /** Only the dashboard follows the nodes' memory. It reports a node from this percentage. */
 export const MEMORY_FULL = 95;
@@ -22,20 +22,20 @@ interface Kind {
   readonly describe: (nodes: Nodes) => readonly [title: string, commands: readonly Command[]];
 }
 
-function unreachable(role: NodeView['role'], noun: string): Kind {
+function unreachable(noun: string): Kind {
   return {
     scope: 'node',
     describe({ range, count, label }) {
-      const who = label === range ? `${noun}${count > 1 ? 's' : ''} ${range}` : counted(count, role);
+      const who = label === range ? `${noun}${count > 1 ? 's' : ''} ${range}` : counted(count, noun.toLowerCase());
       return [`${who} ${count > 1 ? 'are' : 'is'} unreachable`, [RECOVER, cmd`belt doctor`]];
     },
   };
 }
 
 const KINDS = {
-  manager: unreachable('manager', 'Manager'),
-  worker: unreachable('worker', 'Worker'),
-  machine: unreachable('machine', 'Machine'),
+  manager: unreachable('Manager'),
+  worker: unreachable('Worker'),
+  machine: unreachable('Machine'),
   engine: {
     scope: 'engine',
     describe: ({ range, label }) => [`Docker Engine is down on ${label}`, [cmd`belt logs --unit engine ${range}`]],

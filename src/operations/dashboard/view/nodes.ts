@@ -3,6 +3,7 @@ import type { Machine } from '../../../machines/machine.ts';
 import { hostOf } from '../../../net/addresses.ts';
 import { compareNames } from '../../../range/compare-names.ts';
 import type { NodeRow } from '../../../swarm/client/nodes.ts';
+import { diskPercent } from '../../../planning/metrics/usage.ts';
 import type { NodeUsage } from '../../../swarm/metrics/usage.ts';
 import type { Managers } from '../cluster/read-swarm.ts';
 import type { Observed } from '../cluster/watcher.ts';
@@ -54,7 +55,7 @@ export function nodeViews(observed: Observed, isListCurrent: boolean): NodeView[
     const [state, reason = null] = stateOf(name, row, machine);
     return {
       name,
-      role: row?.role ?? (reachable.has(name) ? 'manager' : 'machine'),
+      role: row?.role ?? unlistedRole(state, { isVoter: reachable.has(name) }),
       isLeader: name === leader,
       state,
       reason,
@@ -66,6 +67,11 @@ export function nodeViews(observed: Observed, isListCurrent: boolean): NodeView[
       tasks: rows.size <= SMALL_CLUSTER && state !== 'down' ? taskNames(usage?.nodes.get(name)) : undefined,
     };
   });
+}
+
+function unlistedRole(state: NodeState, { isVoter }: { readonly isVoter: boolean }): NodeView['role'] {
+  if (isVoter) return 'manager';
+  return state === 'unjoined' ? 'machine' : 'unknown';
 }
 
 /** Up to this many nodes, the map has room for their tasks. */
@@ -83,7 +89,7 @@ function loadOf(usage: NodeUsage | undefined): Load | null {
   return {
     cpu: usage.cpuPercent === null ? null : Math.round(usage.cpuPercent),
     memory: percent(usage.memoryBytes, usage.memoryTotalBytes),
-    disk: percent(usage.diskBytes, usage.diskTotalBytes),
+    disk: diskPercent(usage),
     tasks: usage.tasks.length,
   };
 }

@@ -22,7 +22,7 @@ export function quorumView(managers: Managers | null): QuorumView | null {
     voters: voters.length,
     reachable: voters.filter(({ name }) => reachable.get(name)).length,
     needed: quorumOf(voters.length),
-    survives: status?.tolerates.datacenters ?? [],
+    survives: status?.tolerates.datacenters ?? null,
   };
 }
 
@@ -88,5 +88,11 @@ export function groupViews({ groups }: Observed, nodes: readonly NodeView[]): Gr
   const isReady = ({ group, state }: NodeView): boolean =>
     UP.has(state) || (state === 'unjoined' && plain.has(group ?? ''));
   const ready = Map.groupBy(nodes, (node) => (isReady(node) ? node.group : null));
-  return (groups?.groups ?? []).map((group) => ({ ...group, ready: ready.get(group.name)?.length ?? 0 }));
+  const unknown = Map.groupBy(nodes, ({ state, group }) => (state === 'unknown' ? group : null));
+
+  return (groups?.groups ?? []).map((group) => ({
+    ...group,
+    ready: ready.get(group.name)?.length ?? 0,
+    unknown: unknown.get(group.name)?.length ?? 0,
+  }));
 }

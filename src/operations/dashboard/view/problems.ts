@@ -3,7 +3,8 @@ import { type BeltError, cmd } from '../../../errors.ts';
 import { type Command, formatCommand, withoutDestructive, withoutPlaceholders } from '../../../hint.ts';
 import { RECOVER } from '../../../hint.ts';
 import { counted } from '../../../range/counted.ts';
-import { hasQuorum } from '../../../planning/swarm/survey.ts';
+import { describeLoss, hasQuorum, quorumError, type Survey } from '../../../planning/swarm/survey.ts';
+import { noQuorum } from '../../../planning/topology/quorum.ts';
 import type { Managers, Service } from '../cluster/read-swarm.ts';
 import type { Observed } from '../cluster/watcher.ts';
 import type { NodeView, Problem, QuorumView, Severity } from '../model.ts';
@@ -19,6 +20,9 @@ import { MEMORY_FULL, mergeNodes, nodeProblem, type OwnProblem } from './node-pr
 const SCOPE_MAX = 20;
 /** While quorum is lost, the problems in these scopes follow from that, or cannot be checked. */
 const AFTER_QUORUM = ['node', 'datacenter', 'stopped', 'engine', 'docker', 'swarm', 'controller', 'check', 'doctor'];
+
+/** A call that was already under way when the quorum was lost fails with one of these, and has no advice. */
+const UNEXPLAINED: readonly string[] = ['timeout', 'unreachable', 'outcome_unknown'];
 
 export interface Facts {
   readonly observed: Observed;
@@ -50,7 +54,7 @@ export function ownProblems(facts: Facts): OwnProblem[] {
           ),
         ]
       : []),
-    ...(observed.checks?.problems ?? []).map(problemView),
+    ...checkedProblems(facts),
     ...setupNotices(facts),
     ...(observed.doctor?.problems ?? []),
   ];
@@ -58,6 +62,13 @@ export function ownProblems(facts: Facts): OwnProblem[] {
   const isOutage = unique.some(({ id }) => id === 'quorum');
   const causes = isOutage ? unique.filter((one) => !followsFromQuorum(one)) : unique;
   return SEVERITIES.flatMap((severity) => causes.filter((one) => one.severity === severity));
+}
+
+/** The checks are slower than the managers' source, so an agent's report of an election can outlast that election. */
+function checkedProblems({ observed, quorum }: Facts): Problem[] {
+  const hasLeader = quorum?.leader != null;
+  const isOutdated = ({ id }: Problem): boolean => hasLeader && /^agent\/[^/]+\/no-leader$/.test(id);
+  return (observed.checks?.problems ?? []).map(problemView).filter((one) => !isOutdated(one));
 }
 
 const followsFromQuorum = ({ id }: Problem): boolean =>
@@ -117,21 +128,21 @@ function fromError(severity: Severity, { code, message, hint }: Pick<BeltError, 
 }
 
 /** One problem for the whole outage, with the cause that `belt swarm status` names. */
-function lostQuorum({ observed: { outage }, nodes, quorum }: Facts, error: BeltError): Problem {
+function lostQuorum({ observed: { outage }, nodes, quorum }: Facts, survey: Survey, failure: BeltError): Problem {
+  const error = UNEXPLAINED.includes(failure.code) ? quorumError(survey) : failure;
   const { commands, detail } = fromError('critical', {
     code: error.code,
     message: error.message,
     hint: outage?.hint ?? error.hint,
   });
-  const counts =
-    quorum && `${quorum.reachable} of ${quorum.voters} managers are reachable, and ${quorum.needed} are required.`;
+  const counts = quorum && `${noQuorum(quorum.reachable, quorum.voters)}.`;
   // Other advice than `belt recover` depends on the cause in the message, such as a tunnel or a certificate.
   const isPlain = error.hint?.commands?.[0] === RECOVER;
   return {
     id: 'quorum',
     severity: 'critical',
-    title: isPlain ? (outage?.faults ?? 'The swarm has lost quorum') : error.message,
-    detail: [isPlain && counts, detail].filter(Boolean).join(' ') || null,
+    title: isPlain ? (outage?.faults ?? describeLoss(survey)) : 'Failed to reach a quorum of the managers',
+    detail: [isPlain ? counts : error.message.replace(/\.?$/, '.'), detail].filter(Boolean).join(' ') || null,
     commands,
     subject: null,
     nodes: nodes.flatMap(({ name, state }) => (state === 'down' ? name : [])),
@@ -148,10 +159,13 @@ function managerProblems(facts: Facts): Problem[] {
   const { survey, error } = managers;
   if (error === null) return leaderProblems(managers);
   if (survey.voters.length === 0) return [fromError('critical', error)];
-  if (!hasQuorum(survey)) return [lostQuorum(facts, error)];
-  return [
-    problem('swarm/leader', 'warning', 'The managers have no working leader', [cmd`belt swarm status`], error.message),
-  ];
+  if (!hasQuorum(survey)) return [lostQuorum(facts, survey, error)];
+
+  const title =
+    survey.leader === null
+      ? 'The managers have no leader'
+      : `Failed to read the status from the leader ${survey.leader}`;
+  return [problem('swarm/leader', 'warning', title, [cmd`belt swarm status`], error.message)];
 }
 
 /** The risks that follow from an unreachable manager are reported with that manager. */
@@ -180,7 +194,9 @@ function nodeProblems({ observed, nodes, quorum, errors, isReader }: Facts): Own
   );
   const full = nodes.filter(({ load }) => load !== null && load.memory >= MEMORY_FULL);
   return [
-    ...unreachable.map(({ name, role }) => nodeProblem(role, name, role === 'manager' ? risk : null)),
+    ...unreachable.map(({ name, role }) =>
+      nodeProblem(role === 'unknown' ? 'machine' : role, name, role === 'manager' ? risk : null),
+    ),
     ...engines.map(({ name }) => nodeProblem('engine', name)),
     ...full.map(({ name }) => nodeProblem('memory', name)),
   ];
@@ -190,9 +206,7 @@ function nodeProblems({ observed, nodes, quorum, errors, isReader }: Facts): Own
 function diskProblems({ observed: { usage }, nodes }: Facts): Problem[] {
   const isFull = ({ name, load }: NodeView): boolean => {
     const used = load === null ? undefined : usage?.nodes.get(name);
-    return (
-      used !== undefined && isAlmostFull({ size: used.diskTotalBytes, free: used.diskTotalBytes - used.diskBytes })
-    );
+    return used !== undefined && isAlmostFull({ size: used.diskTotalBytes, free: used.diskFreeBytes });
   };
   return nodes.filter(isFull).map(({ name }) => problemView(fullDisk(name)));
 }
