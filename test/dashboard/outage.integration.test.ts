@@ -178,6 +178,7 @@ describe.skipIf(skipsBrowser)('with failing services', { timeout: 90_000 }, () =
         .filter((box) => box.scrollWidth > box.clientWidth)
         .map((box) => box.closest('.card').querySelector('h2').textContent);
     await page.setViewportSize({ width: 390, height: 800 });
+    await open(`services/${service}`);
     await card(page, 'Tasks').getByRole('link', { name: 'Log', exact: true }).first().click();
     await expect.poll(() => page.evaluate(clipped), WAIT).toEqual([]);
 
