@@ -4,7 +4,7 @@
  */
 import * as v from 'valibot';
 
-import { BeltError, cmd } from '../../src/errors.ts';
+import { BeltError } from '../../src/errors.ts';
 import { renderShell } from '../../src/files/template.ts';
 import { readYaml } from '../../src/input/yaml.ts';
 import { quoteCommand, quoteWord } from '../../src/quote.ts';
@@ -52,7 +52,7 @@ function parse(mapping: object): v.InferOutput<typeof CloudConfig> {
   if (result.success) return result.output;
 
   throw new BeltError('config', `cloud_init: invalid value for ${v.getDotPath(result.issues[0])}`, {
-    hint: cmd`belt cluster update cloud_init=`,
+    hint: { rerun: true, text: 'Correct the file, and rerun the command.' },
   });
 }
 

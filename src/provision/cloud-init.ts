@@ -1,7 +1,7 @@
 /** Merges the user's cloud-init configuration with the settings that belt requires on a new machine. */
 import { Document, isMap, isScalar, isSeq, type YAMLMap } from 'yaml';
 
-import { BeltError, cmd } from '../errors.ts';
+import { BeltError } from '../errors.ts';
 import { keyOf, readYaml } from '../input/yaml.ts';
 import type { Mapping } from './first-boot/cloud-config.ts';
 import { findConflicts } from './first-boot/conflicts.ts';
@@ -19,11 +19,14 @@ const MERGED_LISTS = ['bootcmd', 'ssh_authorized_keys'];
 const read = (text: string) => readYaml(text, 'failsafe');
 
 const refusal = (file: string, why: string): BeltError =>
-  new BeltError('config', `cloud_init: ${file} ${why}`, { hint: cmd`belt cluster update cloud_init=` });
+  new BeltError('config', `cloud_init: ${file} ${why}`, {
+    hint: { rerun: true, text: 'Correct the file, and rerun the command.' },
+  });
 
 /** Returns a document without aliases, in which a key can be replaced without affecting another. */
 function parseUserConfig(text: string, file: string): { written: Document; resolved: Document; config: Mapping } {
   if (!text.startsWith(HEADER)) throw refusal(file, `must begin with ${HEADER}`);
+  if (text.includes('\uFFFD')) throw refusal(file, 'is not valid UTF-8');
   const { document, root, problems, position } = read(text.replace(/^.*\n?/, ''));
   const [problem] = problems;
   if (problem !== undefined)
@@ -39,8 +42,13 @@ function parseUserConfig(text: string, file: string): { written: Document; resol
 }
 
 /** Throws `config` if belt could not use a machine that boots with this file. `sshUser` is null for the image's default. */
-export function requireUsableCloudInit(userConfig: string, file: string, sshUser: string | null): void {
-  const conflicts = findConflicts(parseUserConfig(userConfig, file).config, sshUser);
+export function requireUsableCloudInit(
+  userConfig: string,
+  file: string,
+  sshUser: string | null,
+  operators: readonly string[] = [],
+): void {
+  const conflicts = findConflicts(parseUserConfig(userConfig, file).config, sshUser, operators);
   if (conflicts.length === 0) return;
 
   const lines = conflicts.map(({ key, problem, remedy }) => `\n  ${key}: ${problem}. ${remedy}.`);

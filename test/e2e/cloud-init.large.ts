@@ -14,14 +14,14 @@ const FILES = [
   { file: 'upgrade' },
   { file: 'delayed-reboot', sshUser: 'core' },
   { file: 'strict-sshd', sshUser: 'audit' },
-  { file: 'own-keys', sshUser: 'ops' },
+  { file: 'own-keys', sshUser: 'ops', cloud: 'ec2' },
   { file: 'image-user', cloud: 'ec2', owner: 'admin' },
 ];
 
 const REFUSED = [
   { file: 'other-port', says: /write_files: Port moves sshd.*\n.*runcmd: ufw is enabled without a rule for SSH/ },
   { file: 'password-sudo', sshUser: 'ops', says: /users: ops cannot use sudo without a password/ },
-  { file: 'manual', says: /closes the login of root, which belt uses\. Set ssh_user: ops/ },
+  { file: 'manual', says: /disables SSH login for root, which belt logs in as\. Set ssh_user: ops/ },
 ];
 
 const FAILING = `#cloud-config
@@ -59,6 +59,8 @@ describe.skipIf(skipReason !== null)('machines that boot with a cloud-config', {
           stderr: expect.stringMatching(says),
         });
       }
+      site.declare(cloudConfig('ufw').replace('22/tcp', 'from, 203.0.113.9'));
+      expect((await site.session.tryBelt('apply --yes')).stderr).toContain('from no address in allow_from');
       expect(site.session.lab.hosts()).toEqual([]);
     }));
 

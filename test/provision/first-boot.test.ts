@@ -8,8 +8,14 @@ import { createInjectedKey } from '../../src/provision/injected-key.ts';
 const KEY = 'ssh-ed25519 AAAA belt';
 const { userData } = createInjectedKey([KEY]);
 const merged = (text, user) => parse(mergeCloudInit(userData, `#cloud-config\n${text}`, 'mine.yaml', user));
-const check = (text, user) => () => requireUsableCloudInit(`#cloud-config\n${text}`, 'mine.yaml', user);
+const check = (text, user) => () =>
+  requireUsableCloudInit(`#cloud-config\n${text}`, 'mine.yaml', user, ['203.0.113.7']);
 
+const OTHER_KEYS = `ansible apk_repos apt apt_pipelining apt_reboot_if_required apt_update apt_upgrade ca-certs ca_certs
+  chef disable_ec2_metadata disable_root_opts drivers final_message fqdn growpart grub_dpkg hostname
+  keyboard locale lxd manage_etc_hosts merge_how mount_default_fields ntp output phone_home puppet
+  reporting resolv_conf rsyslog snap ssh ssh_genkeytypes ssh_import_id swap system_info timezone
+  updates user vendor_data version yum_repos zypper`.split(/\s+/);
 const OPS = "users: [{ name: ops, sudo: 'ALL=(ALL) NOPASSWD:ALL' }]\n";
 const sshd = (content) =>
   `write_files: [{ path: /etc/ssh/sshd_config.d/a.conf, content: ${JSON.stringify(content)} }]\n`;
@@ -23,18 +29,21 @@ describe("the cluster's key", () => {
     'users: [{ name: ops, ssh_authorized_keys: mine }]',
     'users: { ops: { ssh_authorized_keys: [mine] } }',
   ])("joins the login's own keys in %s", (text) => {
-    expect(merged(text, 'ops').users).toEqual(['default', { name: 'ops', ssh_authorized_keys: [KEY, 'mine'] }]);
+    expect(merged(text, 'ops').users).toEqual([{ name: 'ops', ssh_authorized_keys: [KEY, 'mine'] }]);
   });
 
   test('does not reach another user through an alias', () => {
     const text = 'users: [{ name: ops, ssh_authorized_keys: &keys [mine] }, { name: app, ssh_authorized_keys: *keys }]';
-    expect(merged(text, 'ops').users[2]).toEqual({ name: 'app', ssh_authorized_keys: ['mine'] });
+    expect(merged(text, 'ops').users[1]).toEqual({ name: 'app', ssh_authorized_keys: ['mine'] });
   });
 
-  test.each(['', 'users:', 'users: [default, ops]', 'users: ops'])('gets a new user with sudo for %j', (text) => {
-    const user = { name: 'ops', sudo: 'ALL=(ALL) NOPASSWD:ALL', lock_passwd: false, ssh_authorized_keys: [KEY] };
-    expect(merged(text, 'ops').users).toMatchObject(['default', user]);
-  });
+  test.each(['', 'users:', 'users: [default, ops]', 'users: default, ops'])(
+    'gets a new user with sudo for %j',
+    (text) => {
+      const user = { name: 'ops', sudo: 'ALL=(ALL) NOPASSWD:ALL', lock_passwd: false, ssh_authorized_keys: [KEY] };
+      expect(merged(text, 'ops').users).toMatchObject(['default', user]);
+    },
+  );
 
   test.each([
     ['', 'root'],
@@ -53,15 +62,28 @@ describe("the cluster's key", () => {
 
 describe('a file that belt cannot follow', () => {
   test.each([
-    [OPS + sshd('PermitRootLogin no'), 'root', /write_files: PermitRootLogin closes the login of root.*ssh_user: ops/],
+    [
+      OPS + sshd('PermitRootLogin no'),
+      'root',
+      /write_files: PermitRootLogin disables SSH login for root.*ssh_user: ops/,
+    ],
     [OPS + sed('s/^#\\?PermitRootLogin.*/PermitRootLogin no/'), 'root', /runcmd: PermitRootLogin/],
     [sed('s/PermitRootLogin yes/PermitRootLogin no/g'), 'root', /Declare a user with passwordless sudo/],
     [run(['sed', '-i', '$a AllowUsers ops', '/etc/ssh/sshd_config']), 'root', /runcmd: AllowUsers/],
-    [run('printf "Port 22\\nAllowUsers a b\\n" >>/etc/ssh/sshd_config'), 'ops', /AllowUsers closes the login of ops/],
+    [
+      run('printf "Port 22\\nAllowUsers a b\\n" >>/etc/ssh/sshd_config'),
+      'ops',
+      /AllowUsers disables SSH login for ops/,
+    ],
     [OPS + sshd('AllowUsers ops'), null, /the image's default user.*ssh_user: ops/],
     [sshd('DenyUsers root'), 'root', /DenyUsers/],
-    [OPS + sshd('AllowGroups sshers'), 'ops', /AllowGroups/],
-    ['disable_root: true', 'root', /disable_root: disable_root: true/],
+    [OPS + sshd('AllowGroups sshers'), 'ops', /Admit ops in AllowGroups/],
+    ['users: [{ name: ops, sudo: NOPASSWD, shell: /bin/zsh }]\npackages: [zsh, fail2ban]', 'ops', /shell is installed/],
+    [run('ufw allow from 198.51.100.9 to any port 22', 'ufw enable'), 'root', /no address in allow_from/],
+    ['runcmd:\n  - echo "note: done" > /root/x', 'root', /runcmd: YAML reads command 1 as a mapping/],
+    ['run_cmd: [a]\npackage: [b]', 'root', /run_cmd: .*Write runcmd.*\n.*package: .*Write packages/],
+    ['final_message: Gr\uFFFD\uFFFDe', 'root', /is not valid UTF-8/],
+    ['disable_root: true', 'root', /disable_root: this setting/],
     ['user: { name: ops }', null, /user: another default user.*ssh_user: ops/],
     ['users: [{ name: ops, groups: sudo }]', 'ops', /users: ops cannot use sudo/],
     ['users: [{ name: ops, sudo: NOPASSWD, shell: /sbin/nologin }]', 'ops', /no login shell/],
@@ -102,6 +124,9 @@ describe('a file that belt cannot follow', () => {
     [run('ufw allow from 203.0.113.0/24', 'ufw --force enable'), 'root'],
     [run('echo key >> /root/.ssh/authorized_keys'), 'root'],
     [run('adduser ubuntu docker'), 'ubuntu'],
+    [run('ufw allow from 10.0.0.0/8 to any port 22', 'ufw enable'), 'root'],
+    ['users: [{ name: ops, sudo: NOPASSWD, shell: /bin/zsh }]\npackages: [zsh]', 'ops'],
+    [OTHER_KEYS.map((key) => `${key}: ''`).join('\n'), 'root'],
     [run('useradd -G ops app'), 'ops'],
     ['users: [{ name: ubuntu, groups: docker }]', 'ubuntu'],
   ])('is not confused with %j for %s', (text, user) => {

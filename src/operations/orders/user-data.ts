@@ -24,6 +24,11 @@ function sshUserOf({ driver, options }: Request): string | null {
   return driver.name === 'docker' ? 'root' : ((options['ssh_user'] as string | undefined) ?? null);
 }
 
+/** Behind a bastion, a machine sees another address. */
+function operatorsOf({ options, settings }: Request): readonly string[] {
+  return settings.top.ssh_proxy === undefined ? ((options['allow_from'] as string[] | undefined) ?? []) : [];
+}
+
 /** Azure creates `ssh_user` itself, and every cloud gives root the keys. */
 const createsUser = (request: Request): boolean =>
   request.driver.name !== 'azure' && (sshUserOf(request) ?? 'root') !== 'root';
@@ -36,9 +41,11 @@ async function mergerFor(file: string | undefined, request: Request): Promise<(u
   if (file === undefined) return (userData) => mergeCloudInit(userData, '#cloud-config\n', '', sshUser);
 
   if (statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
-    throw new BeltError('config', `cloud_init: file ${file} not found`, { hint: cmd`belt cluster update cloud_init=` });
+    throw new BeltError('config', `cloud_init: file ${file} not found`, {
+      hint: { rerun: true, text: 'Create the file or correct its path, and rerun the command.' },
+    });
   const text = readUserText(file);
-  requireUsableCloudInit(text, file, sshUser);
+  requireUsableCloudInit(text, file, sshUser, operatorsOf(request));
   return (userData) => mergeCloudInit(userData, text, file, sshUser);
 }
 

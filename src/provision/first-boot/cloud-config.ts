@@ -13,6 +13,16 @@ export interface WrittenFile extends Source {
   readonly path: string;
 }
 
+export interface Conflict {
+  /** The top-level key of the cloud-config. */
+  readonly key: string;
+  readonly problem: string;
+  readonly remedy: string;
+}
+
+/** Tools that ban an address after a few rejected logins. */
+export const BAN_TOOLS = /fail2ban|sshguard|crowdsec/i;
+
 export const mappingOf = (value: unknown): Mapping =>
   typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Mapping) : {};
 

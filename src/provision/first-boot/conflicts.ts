@@ -4,8 +4,11 @@
  * Commands can do anything, so this only recognizes the usual forms, and accepts a file when in doubt. The first
  * bootstrap then proves the login on the machine itself (`swarm/client/first-boot.ts`).
  */
+import { isPrivate, overlaps, parseCidr } from '../../net/cidr.ts';
 import { ALGORITHMS } from '../../ssh/algorithms.ts';
 import {
+  BAN_TOOLS,
+  type Conflict,
   commandsOf,
   declaredUsers,
   defaultUserOf,
@@ -18,25 +21,21 @@ import {
   writtenFiles,
 } from './cloud-config.ts';
 import { sshdSettings } from './sshd-settings.ts';
-
-export interface Conflict {
-  /** The top-level key of the cloud-config. */
-  readonly key: string;
-  readonly problem: string;
-  readonly remedy: string;
-}
+import { findTypos } from './typos.ts';
 
 /** The user that belt logs in as. Null for the image's default user, whose name belt learns later. */
 type Login = string | null;
 
 const IMAGE_USERS = ['ubuntu', 'admin', 'debian', 'ec2-user', 'rocky', 'almalinux', 'fedora', 'centos', 'cloud-user'];
 
-export function findConflicts(config: Mapping, login: Login): Conflict[] {
+/** `operators` has the addresses that belt logs in from. It is empty if they are unknown. */
+export function findConflicts(config: Mapping, login: Login, operators: readonly string[]): Conflict[] {
   const closed = closedLogin(config, login);
   return [
+    ...findTypos(config),
     ...(closed.length > 0 ? closed : unusableLogin(config, login)),
     ...sshdConflicts(config),
-    ...firewallConflicts(config),
+    ...firewallConflicts(config, operators),
     ...engineConflicts(config),
     ...powerConflicts(config),
   ];
@@ -68,7 +67,7 @@ function closedLogin(config: Mapping, login: Login): Conflict[] {
   if (login === 'root') {
     const allows = ([value = '']: readonly string[]): boolean => !/^(no|forced-commands-only)$/i.test(value);
     causes.push([rejectedIn(config, 'PermitRootLogin', allows), 'PermitRootLogin']);
-    if (isTrue(config['disable_root'])) causes.push([['disable_root'], 'disable_root: true']);
+    if (isTrue(config['disable_root'])) causes.push([['disable_root'], 'this setting']);
   }
   if (login === null && typeof renamed === 'string' && !IMAGE_USERS.includes(renamed))
     causes.push([['user' in config ? 'user' : 'system_info'], 'another default user']);
@@ -76,8 +75,11 @@ function closedLogin(config: Mapping, login: Login): Conflict[] {
   const [[key] = [], setting] = causes.find(([keys]) => keys.length > 0) ?? [];
   if (key === undefined) return [];
 
+  const problem = `${setting} disables SSH login for ${login ?? "the image's default user"}, which belt logs in as`;
+  if (entryOf(config, login) !== undefined && login !== 'root')
+    return [{ key, problem, remedy: `Admit ${login} in ${setting}, or set ssh_user to another user` }];
+
   const sshUser = otherLogin(config, login);
-  const problem = `${setting} closes the login of ${login ?? "the image's default user"}, which belt uses`;
   const remedy =
     sshUser === undefined
       ? 'Declare a user with passwordless sudo under users, and set ssh_user to that user'
@@ -118,6 +120,12 @@ function unusableLogin(config: Mapping, login: Login): Conflict[] {
     });
   if (/nologin$|false$/.test(String(entry?.['shell'])) || isTrue(entry?.['ssh_redirect_user']))
     found.push({ key: 'users', problem: `${login} has no login shell`, remedy: 'Set ssh_user to another user' });
+  if (installsShell(config, entry) && BAN_TOOLS.test(JSON.stringify(config)))
+    found.push({
+      key: 'users',
+      problem: `sshd rejects ${login} until its shell is installed, and waiting for that could get you banned`,
+      remedy: 'Set shell: /bin/bash, and change it with chsh in runcmd',
+    });
   if (hasExpiredPassword(config, login))
     found.push({
       key: 'chpasswd' in config ? 'chpasswd' : 'password',
@@ -149,6 +157,11 @@ function unusableLogin(config: Mapping, login: Login): Conflict[] {
 
 export const authorizedKeysOf = (login: string): string =>
   `${login === 'root' ? '/root' : `/home/${login}`}/.ssh/authorized_keys`;
+
+function installsShell(config: Mapping, entry: Mapping | undefined): boolean {
+  const shell = String(entry?.['shell']).split('/').at(-1);
+  return shell !== 'bash' && listOf(config['packages']).flat().includes(shell);
+}
 
 /** An entry with the name of the default user inherits its sudo rule. */
 function hasSudo(config: Mapping, entry: Mapping): boolean {
@@ -214,7 +227,15 @@ function sshdConflicts(config: Mapping): Conflict[] {
 
 const SSH_PORT = /\b(22|ssh|openssh)\b/i;
 
-function firewallConflicts(config: Mapping): Conflict[] {
+/** Whether a rule of ufw admits only a public address that no operator has. A private one may be a bastion's. */
+function excludesOperators(rule: string, operators: readonly string[]): boolean {
+  const text = /\bfrom\s+([\d./]+)(\s|$)/.exec(rule)?.[1] ?? '';
+  const source = parseCidr(text);
+  if (source === null || operators.length === 0 || isPrivate(text.replace(/\/.*/, ''))) return false;
+  return operators.map(parseCidr).every((operator) => operator !== null && !overlaps(source, operator));
+}
+
+function firewallConflicts(config: Mapping, operators: readonly string[]): Conflict[] {
   const commands = commandsOf(config);
   const files = writtenFiles(config);
   const lines = commands.flatMap(({ text }) => text.split(/[\n;]|&&/));
@@ -223,8 +244,14 @@ function firewallConflicts(config: Mapping): Conflict[] {
   const enabler = commands.find(({ text }) => /\bufw\s+(--force\s+|-f\s+)?enable\b/.test(text));
   const mayAdmit = (line: string): boolean =>
     /\bufw\b.*\b(allow|limit)\b/.test(line) && (SSH_PORT.test(line) || /\$|incoming|\bfrom\b(?!.*\bport\b)/.test(line));
-  if (enabler !== undefined && !lines.some(mayAdmit) && !files.some(({ path }) => path.startsWith('/etc/ufw/')))
-    return [{ key: enabler.key, problem: `ufw is enabled ${problem}`, remedy: 'Run ufw allow 22/tcp first' }];
+  if (enabler !== undefined && !files.some(({ path }) => path.startsWith('/etc/ufw/'))) {
+    const { key } = enabler;
+    const rules = lines.filter(mayAdmit);
+    if (rules.length === 0)
+      return [{ key, problem: `ufw is enabled ${problem}`, remedy: 'Run ufw allow 22/tcp first' }];
+    if (rules.every((rule) => excludesOperators(rule, operators)))
+      return [{ key, problem: 'ufw admits SSH from no address in allow_from', remedy: 'Run ufw allow 22/tcp instead' }];
+  }
 
   const ruleset = files.find(({ path }) => path === '/etc/nftables.conf')?.text ?? '';
   if (/hook input[^}]*policy drop/.test(ruleset) && !SSH_PORT.test(ruleset) && !/include|saddr|\$/.test(ruleset))

@@ -23,7 +23,10 @@ function itemsOf(node: unknown): readonly unknown[] {
   return isSeq(node) ? node.items : listOf(node);
 }
 
-/** The items for `users`, or null if the key can stay as it is. The image's default user is always kept. */
+/**
+ * The items for `users`, or null if the key can stay as it is. A file removes the image's default user by
+ * leaving out `default`, which belt only adds if it may log in as that user.
+ */
 export function usersWith(document: Document, config: Mapping, login: Login | null): readonly unknown[] | null {
   const users = userItems(document, config['users']);
   const isDefault = login === null || login.user === 'root' || defaultUserOf(config)['name'] === login.user;
@@ -31,7 +34,9 @@ export function usersWith(document: Document, config: Mapping, login: Login | nu
   if (users.length === 0 && isDefault) return null;
 
   const others = users.filter((user) => isMap(user) || ![login?.user, 'default'].includes(String(user)));
-  const all = ['default', ...others.map((user) => withKeys(user, login))];
+  const keepsDefault = isDefault || users.length === 0 || users.some((user) => String(user) === 'default');
+  const all = others.map((user) => withKeys(user, login));
+  if (keepsDefault) all.unshift('default');
   if (isDeclared || isDefault) return all;
 
   // lock_passwd would lock the password of a user that the image already has.

@@ -70,6 +70,7 @@ export async function connectAfterFirstBoot(
       }
     }
     await connection.close();
+    options.report({ note: `${machine.name}: logging in again` });
   }
 }
 
@@ -139,7 +140,7 @@ function defectDetails(machine: Machine, text: string) {
 }
 
 function failure(machine: Machine, errors: string): BeltError {
-  const text = `Or correct cloud_init, and recreate the machine after belt rm ${machine.name}.`;
+  const text = `To recreate it, correct cloud_init and run belt rm ${machine.name}.`;
   return new BeltError(
     'remote_command',
     `cloud-init failed on ${machine.name}: ${errors}`,
@@ -149,7 +150,7 @@ function failure(machine: Machine, errors: string): BeltError {
 
 function lateError(machine: Machine, limitMs: number): BeltError {
   const message = `Timed out after ${limitMs / 60_000} minutes waiting for cloud-init on ${machine.name}`;
-  return new BeltError('timeout', message, defectDetails(machine, 'Or rerun the command to wait again.'));
+  return new BeltError('timeout', message, defectDetails(machine, 'To wait again, rerun the command.'));
 }
 
 function unstableError({ name }: Machine): BeltError {

@@ -8,9 +8,10 @@ import { appendFileSync, readFileSync, rmSync } from 'node:fs';
 
 import { attempt } from 'es-toolkit';
 
-import { BeltError, cmd, isBeltError } from '../../errors.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
 import { machineUid } from '../../machines/identity.ts';
 import type { Machine } from '../../machines/machine.ts';
+import { BAN_TOOLS } from '../../provision/first-boot/cloud-config.ts';
 import { privateKeyOf, type SshConnection, type SshConnectOptions } from '../../ssh/client.ts';
 import { historyFile } from '../../ssh/dial.ts';
 
@@ -38,7 +39,7 @@ function readRejections(file: () => string): Rejection[] {
 
 /** A folder without the file cannot rule it out. */
 const mayBan = (cloudInit: string): boolean =>
-  /fail2ban|sshguard|crowdsec/i.test(ifPossible(() => readFileSync(cloudInit, 'utf8')) ?? 'fail2ban');
+  BAN_TOOLS.test(ifPossible(() => readFileSync(cloudInit, 'utf8')) ?? 'fail2ban');
 
 /** Makes one attempt, unless it could cause a ban. A rejection names `cloudInit`, the path of the user's file. */
 export async function logInWithoutBan(
@@ -49,22 +50,17 @@ export async function logInWithoutBan(
 ): Promise<SshConnection> {
   const file = (): string => historyFile(`rejections ${machineUid(machine)} ${machine.createdAt}`);
   const login = hash('sha256', `${options.user} ${privateKeyOf(options).publicKey}`).slice(0, 16);
-  const rejected = (message: string, { retryable }: { retryable: boolean }): BeltError =>
-    new BeltError('ssh_auth', `${message}. cloud_init (${cloudInit}) may have closed that login`, {
-      machine: machine.name,
-      retryable,
-      hint: {
-        commands: [cmd`belt cluster update ssh_user=<user>`],
-        text: 'Set ssh_user to a login that the file allows.',
-      },
-    });
+  const rejected = (message: string, { retryable = false, waitMs = 0 }): BeltError => {
+    const cause = `The user may not exist, or cloud_init (${cloudInit}) may have disabled its SSH login`;
+    const wait = ` To avoid a ban, belt does not repeat this login for ${Math.ceil(waitMs / 60_000)} min, unless you delete ${ifPossible(file)}.`;
+    const hint = `Set ssh_user to a user that can log in.${waitMs > 0 ? wait : ''}`;
+    return new BeltError('ssh_auth', `${message}. ${cause}`, { machine: machine.name, retryable, hint });
+  };
 
   const rejections = readRejections(file);
   const until = blockedUntil(rejections, login, Date.now());
-  if (until !== null) {
-    const wait = `belt waits ${Math.ceil((until - Date.now()) / 60_000)} min before it tries again, to avoid a ban`;
-    throw rejected(`${machine.name} has rejected the SSH key for user ${options.user}. ${wait}`, { retryable: false });
-  }
+  if (until !== null)
+    throw rejected(`${machine.name} has rejected the SSH key for user ${options.user}`, { waitMs: until - Date.now() });
 
   try {
     const connection = await logIn();
@@ -73,8 +69,9 @@ export async function logInWithoutBan(
   } catch (error) {
     if (!isBeltError(error, 'ssh_auth')) throw error;
 
-    const counts = mayBan(cloudInit);
-    if (counts) ifPossible(() => appendFileSync(file(), `${Date.now()} ${login}\n`));
-    throw rejected(error.message, { retryable: error.retryable && !counts });
+    if (!mayBan(cloudInit)) throw rejected(error.message, { retryable: error.retryable });
+
+    ifPossible(() => appendFileSync(file(), `${Date.now()} ${login}\n`));
+    throw rejected(error.message, { waitMs: WINDOW_MS });
   }
 }
