@@ -44,8 +44,13 @@ export function recordRoundStart(
 }
 
 /** Keeps the start and end of a long reason. The middle can hold thousands of names, and the end has the remedy. */
-export const shortened = (why: string): string =>
-  why.length <= 300 ? why : `${why.slice(0, 200)} … ${why.slice(-97)}`;
+export function shortened(why: string): string {
+  if (why.length <= 300) return why;
+
+  // A hint's commands are separated by semicolons. Half of a command would be misleading.
+  const head = why.slice(0, 200).replace(/ \(next:.*/s, '');
+  return `${head} … ${why.slice(-97).replace(/^.*?; /s, '')}`;
+}
 
 const toRanges = (names: readonly string[]): string[] =>
   names.length === 0 ? [] : [compressNames([...new Set(names)])];

@@ -84,3 +84,10 @@ test.each([
   await groupState.write({ cluster } as never);
   expect((await GroupState.read({ cluster } as never)).current.history).toEqual(history);
 });
+
+test('a long failure is shortened between its commands', () => {
+  const cause = 'a'.repeat(180);
+  const why = `${cause} (next: belt exec ${'b'.repeat(120)}; belt rm web1)`;
+  const results = { refused: {}, hadCapacity: [], notCreated: [], joinFailures: { web1: why } };
+  expect(recordRoundEnd(NO_HISTORY, results, NOW).troubles.web1.why).toBe(`${cause} … belt rm web1)`);
+});
