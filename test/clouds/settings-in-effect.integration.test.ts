@@ -100,3 +100,13 @@ test("apply updates the agents' settings, and a later plan logs in nowhere", asy
   expect(await belt('apply --yes', 3)).toContain('belt network migrate mesh');
   expect(JSON.parse(await belt('plan --json')).waits).toHaveLength(1);
 });
+
+test('one apply opens a port whose new firewall the cloud lists late', async () => {
+  const { belt, declare } = await openCluster('digitalocean');
+  declare('allow_from: [anywhere]');
+  await belt('apply --yes');
+
+  declare('allow_from: [anywhere]\nnfs: true');
+  await belt('apply --yes');
+  await belt('plan --detailed-exitcode');
+});

@@ -26,7 +26,7 @@ const KEYS = [
   ...(['advertise_address', 'listen_address', 'data_path_address'] as const),
 ];
 /** The steps of a bootstrap that these keys affect. The others would upgrade the agent or Docker. */
-const STEPS = ['proxy', 'engine-config', 'nfs', 'configuration'];
+const STEPS = ['proxy', 'engine-config', 'nfs', 'firewall', 'configuration'];
 
 /** The version to suggest for Docker's own packages. */
 const DOCKER_CE_VERSION = '29';

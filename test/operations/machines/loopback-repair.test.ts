@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 
 import { applyMachineSettings } from '../../../src/operations/machines/machine-settings.ts';
 
-const cluster = vi.hoisted(() => ({ record: {}, machines: {}, changed: [] }));
+const cluster = vi.hoisted(() => ({ record: {}, machines: {}, changed: [], steps: [] }));
 vi.mock('../../../src/swarm/records/machine-settings.ts', () => ({
   machineSettingsRecord: {
     value: async () => cluster.record,
@@ -17,6 +17,7 @@ vi.mock('../../../src/workspace/swarm-session.ts', () => ({
 vi.mock('../../../src/swarm/client/operations.ts', () => ({
   bootstrapAll: async (_access, machines, { dryRun, only }) => {
     const names = machines.map(({ name }) => name);
+    if (!dryRun) cluster.steps = only;
     if (!dryRun && only.includes('engine-config')) cluster.changed.push(...names);
     return names.map((name) => ({ name, ok: true, value: { planned: [{ step: 'engine-config' }] } }));
   },
@@ -27,7 +28,7 @@ const JOINED = '2026-01-01T00:00:00.000Z';
 const workspace = (choice = {}) => ({
   choice,
   with: workspace,
-  settings: async () => ({ top: {}, blocks: {} }),
+  settings: async () => ({ top: cluster.top ?? {}, blocks: {} }),
   cluster: () => ({ files: { sshKey: import.meta.filename }, state: cluster }),
   during: (_id, _title, _count, act) => act(() => {}),
 });
@@ -46,6 +47,7 @@ async function apply(status = 'ready') {
 function setUp(driver, record) {
   cluster.machines = Object.fromEntries(['mg0', 'node1'].map((name) => [name, { name, driver }]));
   cluster.record = record;
+  cluster.top = {};
 }
 
 test.each([
@@ -55,6 +57,13 @@ test.each([
 ])('%s', async (_, driver, record, repaired) => {
   setUp(driver, record);
   expect([await apply(), await apply()]).toEqual([repaired, []]);
+});
+
+test.each(['nfs', 'peered_networks'])("a change of %s updates the machines' own firewalls", async (key) => {
+  setUp('hetzner', { digest: '' });
+  cluster.top = { [key]: { value: key === 'nfs' ? true : ['hetzner:a+hetzner:b'] } };
+  await apply();
+  expect(cluster.steps).toContain('firewall');
 });
 
 test('a node that was down is repaired when it returns', async () => {
