@@ -1,6 +1,11 @@
 /** Prints the result of `belt network --check`. */
 import { compressNames } from '../../range/compress.ts';
-import { blockedFlows, groupBlockedFlows, blockedFlowAdvice } from '../../operations/network/blocked-flows.ts';
+import {
+  blockedFlows,
+  groupBlockedFlows,
+  blockedFlowAdvice,
+  causeText,
+} from '../../operations/network/blocked-flows.ts';
 import type { FlowReport } from '../../operations/network/check-flows.ts';
 import { protocolOf } from '../../swarm/network/network-check.ts';
 import { counted } from '../output/document.ts';
@@ -15,7 +20,7 @@ const BLOCKED_COLUMNS: Columns<ReturnType<typeof groupBlockedFlows>[number]> = {
   TO: ([one]) => one?.probe.to,
   PORT: ([one]) => one && `${one.probe.port}/${protocolOf(one.probe)}`,
   'CLOSED BY': ([one]) =>
-    one && `${one.verdict.closedBy}${one.verdict.largest === null ? '' : ` (over ${one.verdict.largest})`}`,
+    one && `${causeText(one.verdict.closedBy)}${one.verdict.largest === null ? '' : ` (over ${one.verdict.largest})`}`,
 };
 
 function summaryOf(report: FlowReport): string {

@@ -33,6 +33,12 @@ const opensItself = (machine: Machine, host: InspectedHost | null): boolean =>
   !usesOwnServers(machine.driver) && host?.lacksOpenedPorts === true;
 
 function commandFor({ machine, ports, blocksMesh }: ClosedPorts, host: InspectedHost | null): Command {
+  // A closed port hides the ones behind it from the probes, so the command opens all that a node on the mesh requires.
+  if (usesOwnServers(machine.driver) && host?.usesMesh === true && host.firewall !== null) {
+    const all = new Set([...AUTHENTICATED, ...ports]);
+    return openingCommand(machine, { firewall: host.firewall, ports: [...all], usesMesh: true });
+  }
+
   // An own server has belt's rules, which admit only the nodes.
   const isScoped = !usesOwnServers(machine.driver) && areDockers(ports);
   const [source] = isScoped ? privateNetwork({ machine, routes: host?.routes ?? [] }) : [];

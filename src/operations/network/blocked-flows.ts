@@ -17,6 +17,10 @@ const UNBLOCK_ADVICE: Readonly<Record<NonNullable<Verdict['closedBy']>, string>>
   'not known': 'the machine cannot count incoming packets; check the cloud rules and the host firewall',
 };
 
+/** The cause as it is printed. JSON has the verdict's own value. */
+export const causeText = (closedBy: Verdict['closedBy']): string =>
+  closedBy === 'not known' ? 'unknown' : `${closedBy}`;
+
 /** The ports that each machine's own firewall blocks. */
 export function closedPortsIn(swarm: Pick<Swarm, 'machine'>, blocked: readonly ProbeResult[]): ClosedPorts[] {
   const probes = blocked.flatMap(({ probe, verdict }) => (verdict.closedBy === 'host firewall' ? probe : []));
@@ -32,7 +36,7 @@ export function blockedFlowAdvice(blocked: readonly ProbeResult[], opening: read
   const causes = new Set(blocked.flatMap(({ verdict }) => verdict.closedBy ?? []));
   return [...causes].map((closedBy) => {
     const commands = closedBy === 'host firewall' ? opening.map(formatCommand) : [];
-    return `${closedBy}: ${[UNBLOCK_ADVICE[closedBy], ...commands].join(': ')}`;
+    return `${causeText(closedBy)}: ${[UNBLOCK_ADVICE[closedBy], ...commands].join(': ')}`;
   });
 }
 

@@ -18,7 +18,7 @@ const TIMEOUT_MS = { look: 300_000, update: 1_800_000 } as const;
 
 /** The advice after a failed check for updates, which writes no log. */
 export const repositoryHint = ({ name }: Machine): HintInput => ({
-  rerun: true,
+  commands: [cmd`belt swarm upgrade --os ${name} --dry-run`],
   text: `Check the package sources of ${name}, and its proxy or NAT gateway.`,
 });
 

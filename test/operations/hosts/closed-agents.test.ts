@@ -25,6 +25,11 @@ test.each([
   ['hetzner', ['firewall ufw', 'unopened yes'], 'belt bootstrap m1'],
   ['hetzner', [], 'iptables -I INPUT -p tcp --dport 2378 -j ACCEPT'],
   ['generic', ['firewall ufw', 'unopened yes'], "belt exec m1 -- 'ufw allow 2378/tcp'"],
+  [
+    'generic',
+    ['firewall ufw', 'mesh yes'],
+    '2376/tcp && ufw allow 2378/tcp && ufw allow 51820/udp && ufw allow in on belt0',
+  ],
 ])('the remedy on a machine of %s with %j', async (driver, facts, command) => {
   const closed = { machine: { name: 'm1', driver, sshUser: 'root' }, ports: ['2378/tcp'], blocksMesh: false };
   expect(remediesFor([closed], [await host(...facts)]).map(formatCommand)).toEqual([expect.stringContaining(command)]);
