@@ -1,7 +1,7 @@
 /** One machine's bootstrap: facts, the steps that are needed, and their acts in one script on one channel. */
 import { X509Certificate } from 'node:crypto';
 
-import { keyDigest } from '../certs/identity.ts';
+import { factsOf, keyDigest } from '../certs/identity.ts';
 import { together } from '../concurrency/together.ts';
 import { BeltError, cmd, isBeltError } from '../errors.ts';
 import { quotation } from '../hint.ts';
@@ -12,6 +12,7 @@ import { openSecondShell, openShell } from './login.ts';
 import { versionWarnings } from './evaluate-engine.ts';
 import type { HostFacts } from './host-facts.ts';
 import { describeHost, requireSuitableHost, hostWarnings, skippedConfigKeys } from './preflight.ts';
+import { requireOfferedLibatomic } from './offered-packages.ts';
 import { checkForeignIdentity, type OtherHost, duplicateMachineIdWarning, foreignOwnerOf } from './origin.ts';
 import { renderShell } from '../files/template.ts';
 import type { Deed, StepTools, BootstrapStep } from './step.ts';
@@ -75,6 +76,8 @@ export interface Bootstrapped {
   readonly notes: readonly string[];
   /** The keys of `engine_config` that were not applied, because that requires a restart of the running engine. */
   readonly skippedConfig?: readonly string[];
+  /** Whether the swarm lists the machine as a node, although its agent no longer is one. */
+  readonly hasLostNode?: boolean;
   /** Why the machine's preparation at boot has failed, in the machine's own words. */
   readonly preparationError?: string | undefined;
   /** SHA-256 (hex) of the agent's public key, to be pinned; null in a dry run of a machine without one. */
@@ -130,6 +133,8 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
     if (facts.aheadMs !== null && planned.some(({ step }) => step === 'certificate'))
       await job.checkClock?.(machine.name, facts.aheadMs);
     requireSuitableHost(facts, wanted, new Set(planned.map(({ step }) => step)));
+    if (job.dryRun && planned.some(({ step }) => step === 'runtime'))
+      await requireOfferedLibatomic(conversation, facts, wanted, signal);
     const found = facts.host === null ? null : describeHost(facts.host);
     const remarks = [
       ...hostWarnings(facts, wanted),
@@ -147,6 +152,7 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
         foreign,
         skippedConfig,
         preparationError,
+        hasLostNode: hasLostNode(wanted, own),
         notes: remarks,
         signed: null,
         ...describe(own),
@@ -176,6 +182,7 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
       found,
       skippedConfig,
       preparationError,
+      hasLostNode: hasLostNode(wanted, signed ?? facts.certificate),
       notes: [...remarks, ...(first?.notes ?? []), ...notes],
       signed,
       ...describe(signed ?? facts.certificate),
@@ -190,6 +197,12 @@ export async function bootstrapMachine(job: MachineJob): Promise<Bootstrapped> {
     if (keepOpen === null || job.freesPorts === true) side.close();
     else void keepOpen().then(() => side.close());
   }
+}
+
+/** An agent that has joined has a node's certificate. Without quorum, only the managers are known. */
+function hasLostNode({ standing: { node, rememberedManager } }: DesiredState, pem: string | null): boolean {
+  const isListed = (node === 'unknown' ? rememberedManager : node) !== null;
+  return isListed && pem !== null && factsOf(new X509Certificate(pem)).role === 'machine';
 }
 
 /** The first failure on a machine often explains the later ones. */

@@ -93,6 +93,9 @@ export interface DesiredState {
   readonly nowMs: number;
 }
 
+/** What the checks of a host compare it with. */
+export type HostDemands = Pick<DesiredState, 'machine' | 'asRoot' | 'engine' | 'mayRestart' | 'expectedAddress'>;
+
 /** `agent.json` of a machine. `local` listens on its own loopback address only; others on all. */
 export function agentConfig(machine: Machine, cluster: BootstrapCluster): WantedFile {
   const host = operatorAddress(machine) ?? '';

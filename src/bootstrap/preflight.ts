@@ -8,7 +8,7 @@ import type { HostFacts } from './host-facts.ts';
 import { evaluateConfig } from './evaluate-config.ts';
 import { engineWarnings, evaluateEngine } from './evaluate-engine.ts';
 import { libatomicBlockers } from './runtime-library.ts';
-import type { DesiredState } from './desired-state.ts';
+import type { DesiredState, HostDemands } from './desired-state.ts';
 import { CLOCK_SKEW_MAX_MS } from '../certs/profiles.ts';
 
 /** A problem that blocks bootstrap. `reason` is a sentence fragment, and `hint` is the command that fixes it. */
@@ -36,7 +36,7 @@ const REQUIRED_DISK_KB: Readonly<Record<string, Readonly<Record<string, number>>
 const INODES_MIN = 5_000;
 
 /** Throws `unfit_host`, listing everything that blocks the planned steps. */
-export function requireSuitableHost(facts: Facts, desired: DesiredState, planned: ReadonlySet<string>): void {
+export function requireSuitableHost(facts: Facts, desired: HostDemands, planned: ReadonlySet<string>): void {
   if (facts.host === null || planned.size === 0) return;
   const blockers = bootstrapBlockers(facts.host, desired, planned);
   if (planned.has('runtime') && systemBlocker(facts.host, desired.asRoot) === null)
@@ -53,7 +53,7 @@ export function requireSuitableHost(facts: Facts, desired: DesiredState, planned
 /** Lists the problems that block the planned steps, most permanent first. */
 export function bootstrapBlockers(
   host: HostFacts,
-  desired: DesiredState,
+  desired: HostDemands,
   planned: ReadonlySet<string>,
 ): BootstrapBlocker[] {
   const { asRoot } = desired;
@@ -74,10 +74,7 @@ export function bootstrapBlockers(
   ];
 }
 
-function addressBlockers(
-  { addresses = [] }: HostFacts,
-  { expectedAddress, machine }: DesiredState,
-): BootstrapBlocker[] {
+function addressBlockers({ addresses = [] }: HostFacts, { expectedAddress, machine }: HostDemands): BootstrapBlocker[] {
   if (!expectedAddress || addresses.length === 0 || addresses.includes(expectedAddress)) return [];
   const hint: HintInput = { commands: [cmd`belt restart ${machine}`], verbatim: true };
   return [{ reason: `its private interface with ${expectedAddress} is not up`, hint }];
@@ -103,7 +100,7 @@ function systemBlocker(
 /** Reports an unreachable package repository. Skipped behind a proxy, which does the resolving and connecting. */
 function sourceBlockers(
   { unresolved, unreached, usesProxy }: HostFacts,
-  { asRoot, engine }: DesiredState,
+  { asRoot, engine }: HostDemands,
 ): BootstrapBlocker[] {
   if (usesProxy || engine.proxy !== undefined) return [];
   if (unresolved !== null)

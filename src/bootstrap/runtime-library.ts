@@ -2,10 +2,10 @@
  * libatomic, the one library of Node.js that minimal systems lack. It comes from the host's package manager, before any
  * other change, so a host that cannot get it stays as it was.
  */
-import { BeltError, cmd, type HintInput, isBeltError } from '../errors.ts';
+import { BeltError, type HintInput, isBeltError } from '../errors.ts';
 import { renderShell } from '../files/template.ts';
 import type { Conversation } from './conversation.ts';
-import { type DesiredState, DIRECT } from './desired-state.ts';
+import { type DesiredState, DIRECT, type HostDemands } from './desired-state.ts';
 import type { Facts } from './facts.ts';
 import type { HostFacts } from './host-facts.ts';
 import type { StepTools } from './step.ts';
@@ -40,19 +40,15 @@ export function libatomicScript(proxy: string | undefined): string {
 }
 
 /** Reports a host whose facts already show that the installation would fail. Pure. */
-export function libatomicBlockers({ host, arch, lacksLibatomic }: Facts, desired: DesiredState): Blocker[] {
+export function libatomicBlockers({ host, arch, lacksLibatomic }: Facts, desired: HostDemands): Blocker[] {
   if (host === null || !lacksLibatomic) return [];
 
-  const { machine } = desired;
-  if (packageOf(host) === undefined)
-    return [blocker(host, { machine, arch }, `belt cannot install packages on ${host.system}`)];
+  if (packageOf(host) === undefined) return [blocker(host, arch, `belt cannot install packages on ${host.system}`)];
 
   // A proxy does the resolving and connecting.
   if (host.usesProxy || desired.engine.proxy !== undefined) return [];
   const repository = host.unresolved ?? host.unreached;
-  return repository === null
-    ? []
-    : [blocker(host, { machine, arch }, `the package repository ${repository} is unreachable`)];
+  return repository === null ? [] : [blocker(host, arch, `the package repository ${repository} is unreachable`)];
 }
 
 /** Throws `unfit_host` with what the user has to provide if the package manager fails. */
@@ -74,24 +70,20 @@ export async function installLibatomic(
 
     const { machine } = desired;
     const cause = error.message.replace(`${machine}: bootstrap failed at runtime: `, '');
-    const { reason, hint } = blocker(host, { machine, arch }, `its installation failed (${cause})`);
+    const { reason, hint } = blocker(host, arch, `its installation failed (${cause})`);
     throw new BeltError('unfit_host', `Cannot bootstrap ${machine}: ${reason}`, { machine, hint, cause: error });
   }
 }
 
 const packageOf = ({ packager }: HostFacts): string | undefined => PACKAGES[packager ?? ''];
 
-function blocker(
-  host: HostFacts,
-  { machine, arch }: { readonly machine: string; readonly arch: string },
-  obstacle: string,
-): Blocker {
+function blocker(host: HostFacts, arch: string, obstacle: string): Blocker {
   const name = packageOf(host);
   const what = name === undefined ? 'the package that has this library' : `the package ${name}`;
   return {
     reason: `Node.js requires libatomic.so.1, and ${obstacle}. Install ${what} for ${host.system} on ${arch}`,
     hint: {
-      commands: [cmd`belt bootstrap --dry-run ${machine}`],
+      rerun: true,
       text: 'Without a mirror, download it on another computer, and copy it to the machine.',
     },
   };

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 
+import { requireOfferedLibatomic } from '../../src/bootstrap/offered-packages.ts';
 import { libatomicBlockers, libatomicScript } from '../../src/bootstrap/runtime-library.ts';
 import { engine } from '../../src/bootstrap/steps/engine.ts';
 import { renderShell } from '../../src/files/template.ts';
@@ -91,4 +92,14 @@ describe('the check before any change', () => {
 test('no step runs beside the installation', () => {
   expect(engine.usesRuntime({ ...ready, lacksLibatomic: true }, wanted)).toBe(true);
   expect(engine.usesRuntime(ready, wanted)).toBe(false);
+});
+
+test.each([
+  ['refuses', 'unavailable', /Install libatomic1/],
+  ['accepts', 'checked', /^accepted$/],
+])('a dry run %s a host whose sources answer with %s', async (_verb, word, result) => {
+  const conversation = { send: async () => {}, until: async () => ({ word }) };
+  const checked = requireOfferedLibatomic(conversation, { ...ready, lacksLibatomic: true }, wanted);
+  const verdict = await checked.then(() => 'accepted').catch(({ message }) => message);
+  expect(verdict).toMatch(result);
 });

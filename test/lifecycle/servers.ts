@@ -92,6 +92,14 @@ export const SERVER_EVENTS = {
     );
     await checkMembers(simulation, servers, () => role);
   },
+  'add-offline-server': async (simulation) => {
+    const { world, ledger } = simulation;
+    const server = Object.assign(newServer(world, 'offline'), { isOffline: true });
+    const belt = `swarm add ${addressesOf([server])} --group workers`;
+    await simulation.step({ belt, exit: 1, prints: ['Install libatomic1 for Debian', 'next: belt swarm add'] });
+    if (server.hasKey || server.hasAgent) ledger.fail('membership', 'belt changed a server that cannot join');
+    world.destroy(server);
+  },
   'add-foreign-server': async (simulation) => {
     const { world, ledger } = simulation;
     const server = Object.assign(newServer(world, 'other'), { dockerId: world.id() });

@@ -34,6 +34,7 @@ import {
   readManagers,
   requireOpenPorts,
 } from '../hosts/check-ports.ts';
+import { requireFitJoiners } from '../hosts/fit-joiners.ts';
 import { listedHosts } from '../hosts/host-list.ts';
 import { authorizeHosts, inspectTargets, type NewHost, refuseTaken } from '../hosts/new-hosts.ts';
 import { describeTunnel, requireTunnel } from '../hosts/routes.ts';
@@ -182,6 +183,8 @@ export async function addHosts(
     usesMesh,
     logins,
   });
+  const ownLogins = new Map([...logins].map(([name, { login }]) => [name, login]));
+  await requireFitJoiners(ws, { machines: newcomers, usesMesh, logins: ownLogins });
   if (proxy !== null) ws.tell('network_kind', describeTunnel(proxy));
 
   const edit = (content: string): string => {

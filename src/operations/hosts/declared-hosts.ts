@@ -54,7 +54,7 @@ const isAt = ({ id }: Machine, address: string, port: number | undefined): boole
   id === joinHostPort(address, port ?? SSH_PORT);
 
 /** The logins that lead to a machine: those of the user's SSH configuration, or else the cluster's tunnel. */
-async function routeTo(ws: WorkspaceView, machine: Machine): Promise<Hop[]> {
+export async function routeTo(ws: WorkspaceView, machine: Machine): Promise<Hop[]> {
   const host = machine.hostName ?? operatorAddress(machine) ?? machine.name;
   const own = await ownRoute(ws, `${machine.sshUser}@${joinHostPort(host, machine.sshPort)}`);
   const proxy = (await ws.settings()).top.ssh_proxy?.value;

@@ -33,11 +33,14 @@ interface BootstrapMachinesOptions {
 
 type Bootstrapped = Awaited<ReturnType<typeof bootstrapAll>>;
 
+const LOST_NODE = 'the swarm lists this node, but the machine has lost its state. To rejoin it, run: belt recover';
+
 /** Converts an outcome to its JSON form. */
 export function bootstrapDocument(outcome: Bootstrapped[number], dryRun: boolean) {
   const { name, ok } = outcome;
   const done = ok ? outcome.value : { found: null, planned: [], notes: [], certificateExpires: null };
-  const { found, planned: steps, notes, certificateExpires } = done;
+  const { found, planned: steps, certificateExpires } = done;
+  const notes = ok && outcome.value.hasLostNode ? [...done.notes, LOST_NODE] : done.notes;
   const changed = !dryRun && steps.length > 0;
   return { name, ok, changed, found, steps, notes, certificateExpires, error: ok ? null : outcome.error.toJSON() };
 }

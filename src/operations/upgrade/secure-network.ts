@@ -14,6 +14,7 @@ import { agentCache, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../workspace/with-lease.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { machinesFor } from '../hosts/check-ports.ts';
+import { requireFitJoiners } from '../hosts/fit-joiners.ts';
 import { listedHosts } from '../hosts/host-list.ts';
 import { serversAmong, syncHostRules } from '../hosts/host-rules.ts';
 import { type OwnLogin, ownLogin } from '../hosts/host-shells.ts';
@@ -123,12 +124,13 @@ async function refuseNodesWithoutAgent(ws: Workspace): Promise<void> {
   });
 }
 
-/** Throws `refused` before any task restarts if the mesh's port is closed on a node or a joiner. Safe to rerun. */
+/** Throws before any task restarts if a joiner is unfit, or the mesh's port is closed on a machine. Safe to rerun. */
 export async function migrateToMesh(ws: Workspace, { nodes, joiners }: Omit<MeshMigration, 'steps'>): Promise<void> {
   await refuseNodesWithoutAgent(ws);
   const [hub] = nodes;
   if (hub !== undefined && joiners.length > 0)
     await requireMeshPort(ws, { hub, others: joiners, logins: await loginsOn(ws, joiners) });
+  await requireFitJoiners(ws, { machines: joiners, usesMesh: true });
 
   await migrateNetwork(ws, { to: 'mesh', parallel: '1' }, { allowQuorumLoss: nodes.length < 3 });
 }

@@ -1,4 +1,5 @@
 /** Existing hosts: the driver `generic`, and what `templates/adoption/inspect.sh` reports. */
+import { DEBIAN, DOCKER_IO } from '../../bootstrap/host-lines.ts';
 import { clock } from '../runtime/clock.ts';
 import { nodeOn } from './agents.ts';
 import { create, simulatedDriver } from './driver.ts';
@@ -30,6 +31,14 @@ export function inspectHost(world, machine) {
   return Object.entries(facts)
     .flatMap(([name, value]) => (value ? `belt: ${name} ${value}` : []))
     .join('\n');
+}
+
+/** Only a server that `isOffline` has the facts of a host. It lacks libatomic, and its package sources offer nothing. */
+export function probeHost({ isOffline }) {
+  const facts = isOffline
+    ? [...DEBIAN, ...DOCKER_IO, 'libatomic missing']
+    : ['root ', 'arch x86_64', 'service systemd'];
+  return facts.map((fact) => `belt: fact ${fact}\n`).join('');
 }
 
 export function readHostRules({ hostRules: rules, listed }) {

@@ -292,7 +292,8 @@ export class ProcessIo {
       return this.#on(target, { signal, isSsh: true }, (host) => ({ code: 0, stdout: hostKeyOf(host), stderr: '' }));
 
     const { name, script, run = this.unsupported(`the script ${script}`) } = findScript(command);
-    return this.#on(target, { signal, isSsh: true, changes: !script.includes('action=staged') }, async (machine) => {
+    const changes = name !== 'bootstrap/probe.sh' && !script.includes('action=staged');
+    return this.#on(target, { signal, isSsh: true, changes }, async (machine) => {
       try {
         this.world.failIfBroken(`${machine.name} script ${name}`, shellError);
         return { code: 0, stdout: await run({ world: this.#worldOf(machine), machine, script, stdin }), stderr: '' };

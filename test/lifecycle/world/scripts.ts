@@ -4,12 +4,14 @@ import { memoize } from '../runtime/memoize.ts';
 import { copySwarm, putSwarm } from './backups.ts';
 import { manageController } from './controller.ts';
 import { ENGINE_ERRORS, restartEngine, startEngine } from './engine-states.ts';
-import { inspectHost, readAuthority, readHostRules, writeHostRules } from './hosts.ts';
+import { inspectHost, probeHost, readAuthority, readHostRules, writeHostRules } from './hosts.ts';
 import { forceNewCluster, leaveSwarm } from './membership.ts';
 import { ShellExit } from './shell-exit.ts';
 
 const SCRIPTS = {
   'adoption/inspect.sh': ({ world, machine }) => inspectHost(world, machine),
+  'bootstrap/probe.sh': ({ machine }) => probeHost(machine),
+  'bootstrap/offered-packages.sh': () => 'belt: unavailable libatomic1\n',
   'firewall/read.sh': ({ machine }) => readHostRules(machine),
   'firewall/write.sh': ({ machine, script }) => writeHostRules(machine, script),
   'adoption/authority.sh': ({ world, machine }) => readAuthority(world, machine),
