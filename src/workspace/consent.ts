@@ -1,5 +1,6 @@
 import { claimsOf, imageClaims } from '../config/claims.ts';
 import type { FileClaim, Consents } from '../config/consent.ts';
+import { usesOwnServers } from '../machines/driver-traits.ts';
 import type { Home } from '../state/home.ts';
 import { resolveSettings, type Settings } from '../config/settings.ts';
 import type { DriverBlock } from '../config/top-level-keys.ts';
@@ -48,9 +49,12 @@ export async function requireApproval(
 /** Reports, once per value, the file settings that affect machines: top-level ones and those of `driver`. */
 export async function reportOptionEffects(ctx: ConsentContext, driver: string | null): Promise<void> {
   const block = (await ctx.blocks()).find(({ name }) => name === driver) ?? null;
+  const settings = await ctx.settings();
+  // Own servers get no user data. The creation of a cloud's machine passes its driver.
+  const isUnused = (key: string): boolean => key === 'cloud_init' && usesOwnServers(driver ?? settings.driver);
   reportOnce(
     ctx,
-    claimsOf(await ctx.settings(), block, ctx.home.folder).filter(({ first }) => first === 'tell'),
+    claimsOf(settings, block, ctx.home.folder).filter(({ first, key }) => first === 'tell' && !isUnused(key)),
   );
 }
 

@@ -2,6 +2,7 @@
 import { failureIn, isBeltError } from '../errors.ts';
 import { DRIVERS } from '../../drivers/registry.ts';
 import { scopeOf } from '../planning/groups/outages.ts';
+import type { NetworkPlan } from '../planning/network/plan.ts';
 import type { RuleChange } from '../provision/firewall.ts';
 import { record } from '../state/machine-records.ts';
 import { currentFleet } from './inventory/clouds.ts';
@@ -95,6 +96,15 @@ export async function confirmFirewallChanges(ws: Workspace, changes: readonly Ru
   });
 }
 
+function refuseOverLimit(plan: NetworkPlan): void {
+  refusePlan({ ...plan, refusals: plan.refusals.filter(({ code }) => code === 'rule_limit') });
+}
+
+/** Throws `config` if {@link syncFirewalls} would refuse the rules of the recorded machines. */
+export async function refuseRuleLimit(ws: WorkspaceView): Promise<void> {
+  if (hasFirewalls(ws)) refuseOverLimit((await planCluster(ws, ws.cluster().state)).plan);
+}
+
 /** Applies the rules for the machines that the clouds list now. Throws `config` if a cloud would reject them. */
 export function syncFirewalls(ws: Workspace, { toleratesOutages = false } = {}): Promise<RuleChange[]> {
   return ws.change(async ({ store }) => {
@@ -105,8 +115,7 @@ export function syncFirewalls(ws: Workspace, { toleratesOutages = false } = {}):
     });
 
     const planned = await planCluster(ws, store.state);
-    const overLimit = planned.plan.refusals.filter(({ code }) => code === 'rule_limit');
-    refusePlan({ ...planned.plan, refusals: overLimit });
+    refuseOverLimit(planned.plan);
     return applyRules(ws, store, planned, { isRecovery: toleratesOutages });
   });
 }

@@ -91,10 +91,12 @@ withSite('without the mesh:', ['a', 'b', 'c'], (site, user) => {
   test('a setting that the running swarm cannot take stays a difference', async () => {
     const fixed = { engine: 'docker-ce', default_address_pool: ['10.99.0.0/16'], data_path_port: 4789 };
     site.declare(['a', 'c'], { ...settings, ...fixed });
+    expect(await user.tried('apply --yes')).toMatchObject({ code: 5 });
+
+    site.declare(['a', 'c'], { ...settings, engine: fixed.engine });
     expect(await user.tried('apply --yes')).toMatchObject({ code: 3 });
     expect((await site.json('plan')).waits.map(({ next }) => next)).toEqual([
       expect.stringContaining('swarm upgrade --engine'),
-      'belt cluster update default_address_pool=10.0.0.0/8',
     ]);
 
     site.declare(['a', 'c'], { ...settings, ...fixed, engine: 'docker', default_address_pool: ['10.0.0.0/8'] });

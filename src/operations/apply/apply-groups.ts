@@ -59,6 +59,7 @@ import { isMigration, joinersIn, migrateToMesh, planMeshMigration } from '../upg
 import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
 import type { RoundOptions } from '../groups/run-round.ts';
 import { requireExpected } from './plan-digest.ts';
+import { refuseSettings } from './refuse-settings.ts';
 import { requireKeys } from './require-keys.ts';
 import { isSameValue } from '../../planning/facts/fact.ts';
 
@@ -144,6 +145,7 @@ async function planApply(
   for (const { check, input } of runs) await check?.(input);
   if (!hasChanges(plan)) return { ctx, plan, runs, question: null, acts: [] };
 
+  await refuseSettings(ctx.ws, plan);
   requireCurrentSshKey(ctx.ws);
   if (plan.configuration.some(({ key }) => affectsLogins(key))) {
     const except = new Set([...destroyedBy(plan.steps), ...hostsToAuthorize(plan.steps)]);

@@ -58,7 +58,7 @@ export async function verifyLogins(
   const override = formatCommand(cmd`belt ${ws.choice.typed ?? ['apply']} --allow-lockout`);
   throw new BeltError(
     'refused',
-    `belt cannot use the new SSH login on ${range}: ${first.error.message}. Nothing was changed.`,
+    `Cannot use the new SSH login on ${range}: ${first.error.message}. Nothing was changed.`,
     {
       cause: first.error,
       hint: {

@@ -6,7 +6,7 @@ import { failureIn, isBeltError } from '../../errors.ts';
 import { outcomeError } from '../../machines/outcome-error.ts';
 import { DATA_PATH_PORT } from '../../net/ports.ts';
 import type { Wait } from '../../planning/groups/observed-state.ts';
-import { fixedDifferences } from '../../planning/network/fixed-settings.ts';
+import { type FixedDifference, fixedDifferences, type FixedSettings } from '../../planning/network/fixed-settings.ts';
 import { isAgentReady } from '../../planning/nodes/liveness.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { NodeRow } from '../../swarm/client/nodes.ts';
@@ -21,7 +21,10 @@ const CONCURRENCY = 50;
 
 /** Docker omits the fields that have their defaults. */
 const ApiSwarm = v.object({
-  DefaultAddrPool: v.nullish(v.array(v.string()), ['10.0.0.0/8']),
+  DefaultAddrPool: v.pipe(
+    v.nullish(v.array(v.string()), []),
+    v.transform((pools) => (pools.length > 0 ? pools : ['10.0.0.0/8'])),
+  ),
   SubnetSize: v.optional(v.number(), 24),
   DataPathPort: v.optional(v.number(), DATA_PATH_PORT),
 });
@@ -58,12 +61,17 @@ async function engineWaits(ws: Workspace, swarm: Swarm, rows: readonly NodeRow[]
   return [waitForCommand(`engine is set, but no Docker Engine runs on ${range}`, ['bootstrap', range])];
 }
 
+export async function readFixedDifferences(swarm: Swarm, wanted: FixedSettings): Promise<FixedDifference[]> {
+  const actual = await validatingGet((path) => swarm.engine({ method: 'GET', path }))('/swarm', ApiSwarm);
+  return fixedDifferences(wanted, actual);
+}
+
 async function fixedWaits(ws: Workspace, swarm: Swarm): Promise<Wait[]> {
   const { pools, dataPathPort } = dockerNetwork(await ws.settings()) ?? {};
   if (pools === undefined && dataPathPort === undefined) return [];
 
-  const actual = await validatingGet((path) => swarm.engine({ method: 'GET', path }))('/swarm', ApiSwarm);
-  return fixedDifferences({ pools, dataPathPort }, actual).map(({ key, wanted, actual: value }) =>
+  const differences = await readFixedDifferences(swarm, { pools, dataPathPort });
+  return differences.map(({ key, wanted, actual: value }) =>
     settingWait(`${key} is ${wanted}, but Docker cannot change it in a running swarm. Set it back to ${value}.`, [
       'cluster',
       'update',

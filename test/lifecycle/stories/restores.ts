@@ -364,6 +364,20 @@ export const SERVER_STORIES = {
     { do: 'expect-rules', names: ['mg0', 'node1'], members: '10.0.0.1 10.0.0.2' },
     ok('network apply', '!node2'),
   ],
+  'a server that cannot get libatomic stays as it is': [{ do: 'add-offline-server' }, ok('plan', 'matches')],
+  'a refused setting is not stored': [
+    declare({ keys: 'data_path_port: 4790\n' }),
+    refused('apply', 5, 'data_path_port from 4789 to 4790'),
+    declare({ keys: 'default_address_pool: [10.99.0.0/16]\n' }),
+    refused('apply', 5, 'default_address_pool', '!4790'),
+    declare({ keys: '' }),
+    ok('plan --detailed-exitcode', 'matches'),
+  ],
+  'cloud_init does not configure own servers': [
+    declare({ keys: 'cloud_init: first-boot.yaml\n' }),
+    ok('apply', 'cloud_init has no effect', '!configures new machines'),
+    ok('network apply', '!configures new machines'),
+  ],
   'apply restores flushed firewall rules': [
     { do: 'flush-rules', name: 'node1' },
     run('plan --detailed-exitcode', 6, 'Firewall on node1'),
