@@ -3,7 +3,7 @@ import { pollUntil } from '../../concurrency/poll.ts';
 import { BeltError } from '../../errors.ts';
 import { hasEnded } from '../../planning/docker/health.ts';
 import type { LiveService, LiveSpec } from '../../planning/stacks/live.ts';
-import { stoppedSpec } from '../../planning/stacks/replacement.ts';
+import { stoppedSpec, withoutPorts } from '../../planning/stacks/replacement.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { updateService } from '../../swarm/services/service-update.ts';
 import { requireLiveTasks } from '../../swarm/stacks/read-stack.ts';
@@ -36,5 +36,9 @@ export async function stopServices(
     const looks = { forMs: deadline - performance.now(), everyMs: 250 };
     if (!(await pollUntil(areStopped, Boolean, looks, ws.signal)))
       throw new BeltError('timeout', `Timed out waiting for the tasks of ${names} to stop`);
+
+    // Any further update of a service without replicas makes Swarm forget its tasks, even those that are still
+    // stopping. A change of ports causes such an update, so the ports are released last.
+    for (const { ID } of services) await updateService(swarm, ID, (spec) => withoutPorts(spec as LiveSpec));
   });
 }

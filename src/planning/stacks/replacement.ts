@@ -27,9 +27,16 @@ export function takesFrom(next: LiveSpec, before: LiveSpec | null, earlier: Live
   return resourcesOf(next).some((one) => !had.includes(one) && resourcesOf(earlier).includes(one));
 }
 
-/** The service without tasks and ports. It keeps its labels, so that its routes and DNS records stay. */
-export function stoppedSpec(spec: LiveSpec): LiveSpec {
-  const released = { ...spec, EndpointSpec: { ...(spec['EndpointSpec'] as object), Ports: [] } };
-  if (spec.Mode.Replicated !== undefined) return { ...released, Mode: { Replicated: { Replicas: 0 } } };
-  return withConstraints(released, ['node.id==none']);
+const NO_NODE = 'node.id==none';
+
+/** The service without tasks, or null if it is stopped already. It keeps its labels, and so its routes and DNS records. */
+export function stoppedSpec(spec: LiveSpec): LiveSpec | null {
+  const { Replicated } = spec.Mode;
+  if (Replicated !== undefined)
+    return Replicated.Replicas === 0 ? null : { ...spec, Mode: { Replicated: { Replicas: 0 } } };
+  return spec.TaskTemplate.Placement?.Constraints?.includes(NO_NODE) ? null : withConstraints(spec, [NO_NODE]);
 }
+
+/** The service without published ports, or null if it has none to release. */
+export const withoutPorts = (spec: LiveSpec): LiveSpec | null =>
+  portsOf(spec).length === 0 ? null : { ...spec, EndpointSpec: { ...(spec['EndpointSpec'] as object), Ports: [] } };

@@ -23,6 +23,14 @@ export const UPDATE_STORIES = {
     edit('web', { crashes: true }),
     run(DEPLOY, 1, 'Rolled back to release', '!cannot be scheduled'),
   ],
+  'a rename and its rollback wait for the host port of a service that stops slowly': [
+    setUp(edit('db', { ...SLOW_STOP, stopSeconds: 40 }), DEPLOY),
+    edit('db', { isRenamed: true }),
+    ok(DEPLOY, 'First, stop', 'Deployed release'),
+    edit('db', { isRenamed: false }),
+    edit('web', { crashes: true }),
+    run(DEPLOY, 1, 'Rolled back to release', '!already allocated'),
+  ],
   'a grace period that is longer than the default timeout fails no update': [
     setUp(edit('web', { replicas: 1, stopSeconds: 700 }), DEPLOY),
     edit('web', { version: 1 }),

@@ -101,6 +101,26 @@ function slotsFor(replicas, tasks) {
   return [...slots];
 }
 
+/**
+ * After a change of ports, Swarm updates the service a second time. That deletes the tasks of removed slots at once,
+ * while their containers keep their host ports until they have stopped.
+ */
+function forget(world, task) {
+  world.docker.tasks = world.docker.tasks.filter((other) => other !== task);
+  const container = world.machines.flatMap(({ containers }) => containers).find((one) => one.task === task.ID);
+  const graceMs = task.Spec.ContainerSpec.StopGracePeriod / 1e6;
+  if (container?.state !== 'running' || !graceMs) return;
+
+  container.orphan = { stopsAt: clock.now + graceMs, hostPorts: task.hidden.hostPorts };
+  world.wakeIn(graceMs);
+}
+
+const isOrphanRunning = ({ orphan }) => orphan !== undefined && clock.now < orphan.stopsAt;
+const isPortAllocated = ({ containers }, { hidden }) =>
+  containers.some(
+    (one) => isOrphanRunning(one) && one.orphan.hostPorts.some((port) => hidden.hostPorts?.includes(port)),
+  );
+
 function reconcile(world, service) {
   if (service.JobStatus) return reconcileJob(world, service);
   const { Mode, TaskTemplate, UpdateConfig } = service.Spec;
@@ -110,8 +130,10 @@ function reconcile(world, service) {
     : slotsFor(Mode.Replicated.Replicas, own().filter(isWanted));
   for (const task of own().filter(isWanted)) {
     const node = nodeOf(world, task);
-    if (!slots.includes(slotOf(task))) setDesired(world, task, Mode.Global ? 'shutdown' : 'remove');
-    else if (hasEnded(task) || (task.NodeID && !keepsTasks(node))) {
+    if (!slots.includes(slotOf(task))) {
+      setDesired(world, task, Mode.Global ? 'shutdown' : 'remove');
+      if (!Mode.Global && task.hidden.hostPorts?.length > hostPortsOf(service.Spec).length) forget(world, task);
+    } else if (hasEnded(task) || (task.NodeID && !keepsTasks(node))) {
       const isNew = task.hidden.specVersion === service.hidden.specVersion;
       if (
         hasEnded(task) &&
@@ -212,6 +234,9 @@ function advance(world, machine, task, service) {
   else if (container === undefined || container.state === 'exited') {
     const code = container?.exitCode ?? 1;
     setState(world, task, 'failed', { Err: `task: non-zero exit (${code})`, ...exited(code) });
+  } else if (State === 'ready' && task.DesiredState === 'running' && isPortAllocated(machine, task)) {
+    container.state = 'exited';
+    setState(world, task, 'failed', { Err: 'starting container failed: port is already allocated', ...exited(128) });
   } else if (State === 'ready' && task.DesiredState === 'running') {
     container.state = container.env.includes('CRASH=1') || lacksDevice(machine, container) ? 'exited' : 'running';
     container.startedAt = clock.now;
@@ -276,6 +301,6 @@ export function orchestrate(world) {
     wasInLostRegion && !docker.nodes.some(({ ID }) => ID === dockerId);
   for (const machine of world.machines.filter((one) => one.isOn && !isReplaced(one)))
     for (const container of machine.containers)
-      if (!container.isStandalone && !known.has(container.task))
+      if (!container.isStandalone && !known.has(container.task) && !isOrphanRunning(container))
         removeContainer(machine, container, { withVolumes: true });
 }
