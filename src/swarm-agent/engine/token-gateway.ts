@@ -43,6 +43,9 @@ const forbidden = (why: string): BeltError =>
   new BeltError('forbidden', `The deploy token does not allow this: ${why}`);
 
 const Labelled = v.object({ Labels: v.nullish(v.record(v.string(), v.string())) });
+const StackTask = v.object({
+  Spec: v.object({ ContainerSpec: v.object({ Labels: v.object({ [STACK_LABEL]: v.string() }) }) }),
+});
 const Container = v.object({ Id: v.string(), Config: Labelled });
 const kept = v.optional(v.unknown());
 const Image = v.object({
@@ -92,8 +95,11 @@ class Exchange {
         return this.#send((await this.#list(url())).filter((one) => this.#sees(type, v.parse(ApiObject, one))));
       case 'tasks': {
         const [tasks, services] = await Promise.all([this.#list(url()), listObjects(this.#get, 'service')]);
-        const own = new Set(services.filter(({ labels }) => owns(grant, labels)).map((one) => one.id));
-        return this.#send(tasks.filter((task) => own.has(v.parse(ApiTask, task).ServiceID)));
+        const isOwn = new Map(services.map((one) => [one.id, owns(grant, one.labels)]));
+        // The task of a removed service holds its host ports until it has stopped, so a deployment must see it.
+        const hasOwnContainer = (task: unknown): boolean =>
+          v.is(StackTask, task) && grant.stacks.includes(task.Spec.ContainerSpec.Labels[STACK_LABEL]);
+        return this.#send(tasks.filter((task) => isOwn.get(v.parse(ApiTask, task).ServiceID) ?? hasOwnContainer(task)));
       }
       case 'container': {
         const { Id, Config } = v.parse(Container, await this.#get(`/containers/${id}/json`));
