@@ -5,7 +5,7 @@
  */
 import { InventoryError } from './host-patterns.ts';
 import type { DeclaredRole } from './role-variables.ts';
-import { DATABASE, MANAGER, means, mentions, OTHER_PURPOSE, RANK, SWARM, WORKER } from './role-words.ts';
+import { DATABASE, MANAGER, means, mentions, negates, OTHER_PURPOSE, RANK, SWARM, WORKER } from './role-words.ts';
 
 export interface GroupedHost {
   readonly name: string;
@@ -48,14 +48,20 @@ const shortName = ({ name }: GroupedHost): string => name.split('.')[0] ?? '';
 const isCalled = (host: GroupedHost, pattern: RegExp): boolean =>
   [shortName(host), ...host.groups].some((name) => mentions(name, pattern));
 
+const isNonManager = ({ groups }: GroupedHost): boolean => groups.some((name) => negates(name, MANAGER));
+
 const isDeclared = ({ declared }: GroupedHost, role: DeclaredRole['role']): boolean => declared?.role === role;
 
 export const hasRole = (host: GroupedHost): boolean =>
   isCalled(host, MANAGER) || isCalled(host, WORKER) || isDeclared(host, 'manager') || isDeclared(host, 'worker');
 
 /** The error for a variable that belt would otherwise have to overrule. `what` follows the variable's name. */
-const againstVariable = ({ name, declared }: GroupedHost, what: string): UnclearRoles =>
-  new UnclearRoles(`${declared?.place}: ${declared?.key} of ${name} ${what}`, []);
+function againstVariable({ name, declared }: GroupedHost, what: string): UnclearRoles {
+  const subject = declared?.isOfGroup
+    ? `group variable ${declared.key} (inherited by ${name})`
+    : `${declared?.key} of ${name}`;
+  return new UnclearRoles(`${declared?.place}: ${subject} ${what}`, []);
+}
 
 function withVariable<Host extends GroupedHost>(hosts: readonly Host[], role: DeclaredRole['role']): Selection<Host> {
   const own = hosts.filter((host) => isDeclared(host, role));
@@ -90,7 +96,9 @@ function mayLeadAnotherCluster(group: string, hosts: readonly GroupedHost[], gro
 
 /** The groups whose names have a role and another word, which may be an environment: `prod_workers`. */
 const qualifiedGroups = (groups: readonly string[], role: RegExp): string[] =>
-  groups.filter((name) => mentions(name, role) && !means(name, role) && !mentions(name, OTHER_PURPOSE));
+  groups.filter(
+    (name) => mentions(name, role) && !means(name, role) && !negates(name, role) && !mentions(name, OTHER_PURPOSE),
+  );
 
 const qualifierOf = (name: string): string =>
   name
@@ -107,7 +115,7 @@ function partnersOf(managerGroups: readonly string[], groups: readonly string[])
 
 /** Suggests a group only if it is the one candidate, because several may belong to different swarms. */
 function noClearManagers(groups: readonly string[]): UnclearRoles {
-  const message = `No group clearly has the managers. The groups are: ${listed(groups) || 'none'}`;
+  const message = `No manager group found. The groups are: ${listed(groups) || 'none'}`;
   const likely = qualifiedGroups(groups, MANAGER);
   if (new Set(likely.map(qualifierOf)).size > 1)
     return new UnclearRoles(message, [], qualifiedGroups(groups, WORKER).length > 0 ? [] : null);
@@ -137,14 +145,15 @@ function guessManagers<Host extends GroupedHost>(hosts: readonly Host[], groups:
   const named = hosts.filter((host) => means(shortName(host), MANAGER) && !isCalled(host, OTHER_PURPOSE));
   if (named.length > 0) return { hosts: named, reason: 'their host names' };
 
-  const peers = hosts.filter((host) => !isCalled(host, OTHER_PURPOSE));
+  const peers = hosts.filter((host) => !isCalled(host, OTHER_PURPOSE) && !isNonManager(host));
   if (new Set(peers.map((host) => host.groups.join())).size !== 1) throw noClearManagers(groups);
 
   const hinted = peers.find((host) => isDeclared(host, 'hint'));
-  if (hinted !== undefined) throw againstVariable(hinted, 'may be about the roles, and no group has the managers');
+  if (hinted !== undefined)
+    throw againstVariable(hinted, 'does not clearly identify the managers. No manager group found');
   return {
     hosts: peers.slice(0, peers.length < 3 ? 1 : 3),
-    reason: 'the first hosts, because no group has the managers',
+    reason: 'the first hosts, because no manager group was found',
   };
 }
 
@@ -179,7 +188,7 @@ function requireAgreement(hosts: readonly GroupedHost[], managers: Selection<Gro
   }
 }
 
-const OTHER_HOSTS = 'the other hosts, because no group has the workers';
+const OTHER_HOSTS = 'the other hosts, because no worker group was found';
 
 function chooseWorkers<Host extends GroupedHost>(hosts: readonly Host[], groups: readonly string[]): Selection<Host> {
   const named = groups.filter((name) => means(name, WORKER));
@@ -226,7 +235,7 @@ function requireClearWorkers(
   const doubtful = new Set(ofRoles.filter((name) => isOfAnotherSwarm(name) || isIgnored(name)));
   if (!workers.hosts.some((host) => host.groups.some((group) => doubtful.has(group)))) return;
 
-  const message = `No group clearly has the workers. The groups are: ${listed(groups)}`;
+  const message = `No worker group found. The groups are: ${listed(groups)}`;
   throw new UnclearRoles(message, managerGroups, partnersOf(managerGroups, groups));
 }
 
@@ -264,7 +273,7 @@ export function chooseRoles<Host extends GroupedHost>(hosts: readonly Host[], re
 
   const managers = [...nodes].slice(0, count);
   const named = new Set(request.managerGroups === undefined ? [] : candidates.hosts);
-  const worker = managers.find((host) => !named.has(host) && isCalled(host, WORKER));
+  const worker = managers.find((host) => !named.has(host) && (isCalled(host, WORKER) || isNonManager(host)));
   if (worker !== undefined)
     throw new UnclearRoles(`${worker.name} would be a manager, but the inventory calls it a worker`, managerGroups);
 

@@ -7,6 +7,8 @@ export interface Variable {
   readonly text: string | null | undefined;
   /** The file and line, such as `hosts.ini:4`. */
   readonly place: string;
+  /** The entries of a mapping. */
+  readonly fields?: Variables | undefined;
 }
 
 export type Variables = ReadonlyMap<string, Variable>;

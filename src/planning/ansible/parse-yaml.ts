@@ -5,6 +5,9 @@ import { keyOf, readYaml, textOf, type YamlFile } from '../../input/yaml.ts';
 import { InventoryError, readingAt } from './host-patterns.ts';
 import type { Inventory, Variable, Variables } from './inventory.ts';
 
+/** How many levels of a mapping are read. `docker: { swarm: { node: { role: manager } } }` has three. */
+const FIELD_DEPTH_MAX = 3;
+
 const isEmpty = (node: unknown): boolean => node === null || (isScalar(node) && node.value === null);
 
 class AnsibleYaml {
@@ -46,10 +49,11 @@ class AnsibleYaml {
     }));
   }
 
-  variablesOf(node: unknown, what: string): Variables {
+  variablesOf(node: unknown, what: string, depth = 0): Variables {
     const variableOf = ({ key, value }: Pair): Variable => ({
       text: isEmpty(value) || textOf(value) === '' ? null : textOf(value),
       place: this.placeOf(key),
+      fields: isMap(value) && depth < FIELD_DEPTH_MAX ? this.variablesOf(value, what, depth + 1) : undefined,
     });
     return new Map(this.pairsOf(node, what).map((pair) => [keyOf(pair), variableOf(pair)]));
   }

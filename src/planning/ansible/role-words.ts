@@ -20,5 +20,15 @@ export const wordsOf = (name: string): string[] =>
 
 export const mentions = (name: string, pattern: RegExp): boolean => wordsOf(name).some((word) => pattern.test(word));
 
+export const NEGATION = /^(no|non|not|never|without|except|excluded?|skip|disabled?)$/;
+
+/** Whether a name denies a role, as `non_managers` does. `non_prod_managers` denies only the environment. */
+export function negates(name: string, role: RegExp): boolean {
+  const words = wordsOf(name).filter((word) => !SWARM.test(word) && !RANK.test(word));
+  return words.some(
+    (word, at) => role.test(word) && [words[at - 1], words[at + 1]].some((next = '') => NEGATION.test(next)),
+  );
+}
+
 export const means = (name: string, role: RegExp): boolean =>
   mentions(name, role) && wordsOf(name).every((word) => role.test(word) || SWARM.test(word) || RANK.test(word));

@@ -176,6 +176,9 @@ test.for([
   ['w1 role=worker; m1 role=manager; mail role=smtp', 'm1 / w1'],
   ['[swarm]; x1 swarm_role=none; h[1:3]', 'h[1:3] / '],
   ['[managers]; m1 swarm_leader=true; m[2:3] swarm_leader=false; [db]; pg1 swarm_role=worker', 'm[1:3] / pg1'],
+  ['x1 swarm_enabled=false; w[1:2] swarm_worker=true; m1', 'm1 / w[1:2]'],
+  ['x1 skip_swarm=yes; w1; m1 swarm_role=manager; [all:vars]; swarm_role=worker', 'm1 / w1'],
+  ['[non_managers]; w[1:3]; [control]; m1', 'm1 / w[1:3]'],
   ['[swarm]; h[1:3] mysql_role=master ansible_user=manager', 'h[1:3] / '],
 ])('the variables of %s give the roles %s', async ([lines, roles]) => {
   const { belt, written } = withVariables(lines);
@@ -185,13 +188,26 @@ test.for([
 });
 
 test.for([
+  ['{ swarm: { role: worker } }', '{ swarm: { role: manager } }'],
+  ['{ docker: { swarm: { manager: false } }, mysql: { role: master } }', '{}'],
+])('the nested variables %s and %s give the roles', async ([worker, manager]) => {
+  const { belt, written } = project({ 'hosts.yml': `all: { hosts: { 'w[1:3]': ${worker}, m1: ${manager} } }` });
+  const { exit, output } = await belt('init --inventory hosts.yml');
+  expect(exit, output).toBe(0);
+  expect(rolesOf(written())).toBe('m1 / w[1:3]');
+});
+
+test.for([
   ['[managers]; a1 swarm_role=worker', 'swarm_role of a1'],
   ['[managers]; a1; [app]; b1 swarm_role=manager', 'swarm_role of b1'],
   ['h[1:3] swarm_role=worker', 'swarm_role of h1'],
   ['h[1:3]; h4 swarm_role=mgr', 'swarm_role of h4'],
   ['h[1:3]; h4 swarm_role="{{ other }}"', 'swarm_role of h4'],
   ['h[1:3]; h4 function=manager', 'function of h4'],
-  ['h[1:4]; [all:vars]; swarm_manager_host=h4', 'swarm_manager_host of h1'],
+  ['h[1:4]; [all:vars]; swarm_manager_host=h4', 'group variable swarm_manager_host'],
+  ['h[1:3] not_manager=true; h4', 'not_manager of h1'],
+  [`h[1:3] swarm='{"role": "worker"}'; h4`, 'swarm of h1'],
+  ['[managers]; m1 swarm_enabled=no', 'swarm_enabled of m1'],
   ['[prod]; p1 swarm_role=manager; [test]; t1 swarm_role=manager', 'swarm_role of t1'],
   ['h1 ansible_connection="{{ lookup(1) }}"', 'ansible_connection of h1'],
 ])('%s is refused, and the error names %s', async ([lines, variable]) => {
@@ -202,7 +218,7 @@ test.for([
 test.for([
   ['[swarm_leader] a1 [swarm_manager] a2 a3', 'Several groups', 'a[1:3] / '],
   ['[managers] m1 [workers] m1 w1', 'calls it a worker', 'm1 / w1'],
-  ['[prod_managers] m1 [web] w1 [db_master] pg1', 'No group clearly', 'm1 / w1'],
+  ['[prod_managers] m1 [web] w1 [db_master] pg1', 'No manager group found', 'm1 / w1'],
 ])('%s requires the groups, and the printed command names them', async ([words, reason, roles]) => {
   const { belt, written } = project({ hosts: words.replaceAll(' ', '\n') });
   const { exit, output } = await belt('init --inventory hosts');
@@ -216,6 +232,8 @@ test.for([
   '[master] db1 [replica] db2 [postgres:children] master replica [docker] app1 app2 app3',
   '[master] x1 [slave] x2 [mysql:children] master slave',
   '[master] x1 [docker] app1 app2 app3',
+  '[non_managers] a1 a2 a3',
+  '[not_swarm_managers] a1 [control] b1 [web] c1',
 ])('%s requires --manager-group, and suggests no group', async (words) => {
   const { exit, output } = await project({ hosts: words.replaceAll(' ', '\n') }).belt('init --inventory hosts');
   expect([exit, output]).toEqual([2, expect.stringContaining('Pass --manager-group.')]);
