@@ -33,7 +33,8 @@ export async function askShellChoice(
   names: readonly string[],
   { asks }: { readonly asks: boolean },
 ): Promise<ShellChoice> {
-  const fact = `Your shell has another value than the stack stores for ${names.join(', ')}.`;
+  const differs = names.length === 1 ? 'differs from the stored value' : 'differ from the stored values';
+  const fact = `${names.join(', ')} in your shell ${differs}.`;
   const message = `${fact} Use the stored values? (Recommended: yes)`;
   const answer = asks ? await ws.listener.choose?.({ code: 'stored_variables', message, default: true }) : null;
   if (answer != null) return answer ? 'stored' : 'shell';
