@@ -52,6 +52,15 @@ describe('stack config', () => {
     expect([exit === 0, stdout, stderr]).toEqual([false, '', expect.stringMatching(message)]);
   });
 
+  test('refuses a mount option that Compose drops', async () => {
+    const volumes = [{ type: 'bind', source: '/srv', target: '/d' }];
+    const project = JSON.stringify({ name: 'shop', services: { web: { image: 'nginx', volumes } } });
+    using fixture = withDocker(`echo ${JSON.stringify(project)}`);
+    writeFileSync(path.join(fixture.folder, 'compose.yaml'), 'services: { web: { volumes: ["/srv:/d:readonly"] } }');
+    const { exit, stderr } = await fixture.belt('stack', 'config');
+    expect([exit === 0, stderr]).toEqual([false, expect.stringContaining('unknown option readonly')]);
+  });
+
   test("needs no cluster, and tells the project's files from those of the nodes", async () => {
     const volumes = ['$PWD/site.conf', '/var/log'].map((source, i) => ({ type: 'bind', source, target: `/m${i}` }));
     const project = JSON.stringify({ name: 'shop', services: { web: { image: 'nginx', volumes } } });

@@ -15,7 +15,7 @@ export interface ProjectOptions extends DirectoryOptions {
   readonly build: boolean | undefined;
   /** Whether to read an override file that the request does not name. */
   readonly override?: boolean | undefined;
-  /** Which value applies if the shell has another one than the stack stores. By default, belt asks. */
+  /** Which value applies if a variable in the shell differs from the stored one. By default, belt asks. */
   readonly variables?: ShellChoice | undefined;
   /** The project is one of belt's own, and not a checkout of the operator. */
   readonly isBuiltIn?: boolean;

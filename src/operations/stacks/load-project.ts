@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
+import { mountRefusals } from '../../planning/variables/written-mounts.ts';
 import {
   type Answers,
   allValues,
@@ -249,8 +250,9 @@ export async function loadProject(
 ): Promise<StackProject> {
   const checkout = await readCheckout(outer, compose);
   const stored = await options.storeOf(checkout.stack);
-  // An unreachable cluster may have the answer. The deployment then only checks the other files, and fails.
-  const override = options.override ?? (options.asks && stored === null ? false : undefined);
+  // An unreachable cluster may have the answer and the variables. The deployment then only checks the rest, and fails.
+  const isUnreachable = options.asks && stored === null;
+  const override = options.override ?? (isUnreachable ? false : undefined);
   const first = await chooseFiles(outer, checkout, stored ?? EMPTY_STORE, { override, asks: options.asks });
 
   const store = (stored && (await options.complete?.(first))) ?? first.store;
@@ -259,11 +261,14 @@ export async function loadProject(
   const { ws, chosen, hidden } = await settleShell({ ws: outer, chosen: completed, hidden: [] }, checkout, options);
 
   const variables = hasValues(store) ? { ...(await projectVariables(ws, chosen.stack, chosen)), hidden } : null;
-  const loaded = await (variables === null
+  const read = await (variables === null
     ? readWithLocal(ws, checkout, chosen)
     : readWithStored(ws, checkout, chosen, variables));
   const { answers, usage, given } = chosen;
-  refuseMisreadFiles(ws, loaded, usage);
+  refuseMisreadFiles(ws, read, usage);
+
+  const unset = isUnreachable ? [] : read.allUnset;
+  const loaded = { ...read, refusals: mountRefusals(read.project, usage, unset) };
 
   const sources = sourcesOf(ws, checkout.request, chosen, variables);
   return { loaded, store, readRevision: first.store.revision, variables, answers, usage, given, sources };

@@ -36,6 +36,8 @@ export interface LoadedProject
   readonly unset: readonly string[];
   /** Also those that only env files use. Such a name may be a part of a password. */
   readonly allUnset: readonly string[];
+  /** The reasons not to deploy that only the files themselves show, and Compose's output does not. */
+  readonly refusals?: readonly string[];
 }
 
 /** It is part of the names of services and release records. */

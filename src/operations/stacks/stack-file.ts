@@ -61,7 +61,7 @@ export async function buildStack(
     mtu: plan !== null && needsOverlayMtu(plan) ? plan.mtu.overlay : null,
   });
   const engines = engineFindings(file, nodes);
-  refusals.push(...engines.refusals);
+  refusals.push(...(loaded.refusals ?? []), ...engines.refusals);
   for (const [name, service] of Object.entries(file.services)) {
     if (extensionOf(service).role !== 'scheduled') continue;
     const schedule = (await import('./job-schedule.ts')).parseSchedule(service.deploy.labels[SCHEDULE_LABEL] ?? '');

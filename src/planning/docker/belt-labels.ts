@@ -206,3 +206,13 @@ export function labelProblem(place: LabelPlace, key: string, value: string): str
     ? `the label ${key} has an invalid value. Expected ${label.syntax}.`
     : null;
 }
+
+/** Other programs may use a prefix such as `belt_` or `bolt.`, so such a label only counts if the rest is belt's. */
+export function prefixProblem(key: string): string | null {
+  const [, prefix = '', rest = ''] = /^([a-z]{3,5})[._-](.+)$/.exec(key.toLowerCase()) ?? [];
+  if (closest(prefix, ['belt']) === null || /^belt\./i.test(key)) return null;
+
+  const candidates = [`belt.${rest.replaceAll(/[_-]/g, '.')}`, `belt.${rest}`];
+  const suggestion = candidates.find((one) => beltLabel(one)?.setBy === 'user' && beltLabel(one)?.key === one);
+  return suggestion === undefined ? null : `Cannot apply the unknown label ${key}. Did you mean ${suggestion}?`;
+}

@@ -1,33 +1,28 @@
 /** Checks the `belt.` labels of a Compose project. A label that belt would not apply is refused. Pure. */
-import { beltLabel, type LabelPlace, labelProblem } from '../docker/belt-labels.ts';
+import { beltLabel, type LabelPlace, labelProblem, prefixProblem } from '../docker/belt-labels.ts';
 import type { ComposeProject, ComposeService, Findings } from './compose.ts';
 import { isDisposable, skipsBackup } from '../volumes/model.ts';
 import { LOAD_LABEL } from '../volumes/consistency.ts';
 
 type Labels = Readonly<Record<string, string>>;
 
-/** Other programs may use the prefix `belt_` or `belt-`, so such a label only counts if the rest is belt's. */
-function separatorProblem(key: string): string | null {
-  const dotted = key.toLowerCase().replaceAll(/[_-]/g, '.');
-  if (!/^belt[_-]/i.test(key)) return null;
-
-  const suggestion = [dotted, `belt.${key.slice('belt.'.length)}`].find((one) => beltLabel(one)?.setBy === 'user');
-  return suggestion === undefined ? null : `Cannot apply the unknown label ${key}. Did you mean ${suggestion}?`;
-}
-
 const problemsOf = (place: LabelPlace, labels: Labels | null | undefined): string[] =>
-  Object.entries(labels ?? {}).flatMap(
-    ([key, value]) => labelProblem(place, key, value) ?? separatorProblem(key) ?? [],
-  );
+  Object.entries(labels ?? {}).flatMap(([key, value]) => labelProblem(place, key, value) ?? prefixProblem(key) ?? []);
+
+/** The keys of a mapping that look like belt's labels. */
+const beltKeysIn = (mapping: unknown): string[] =>
+  Object.keys(mapping ?? {}).filter((key) => /^belt\./i.test(key) || prefixProblem(key) !== null);
+
+/** For a `setting` that resembles labels, but that belt does not read. */
+const misplacedIn = (setting: string, mapping: unknown): string[] =>
+  beltKeysIn(mapping).map((key) => `Cannot apply the label ${key} in ${setting}. Move it to labels.`);
 
 /** Swarm never gets the labels under a mount's `volume`. */
 const mountProblems = ({ volumes }: ComposeService): string[] =>
   volumes.flatMap(({ target, volume }) =>
-    Object.keys(volume?.['labels'] ?? {})
-      .filter((key) => /^belt\./i.test(key) || separatorProblem(key) !== null)
-      .map(
-        (key) => `Cannot apply the label ${key} on the mount at ${target}. Move it to the top-level volume's labels.`,
-      ),
+    beltKeysIn(volume?.['labels']).map(
+      (key) => `Cannot apply the label ${key} on the mount at ${target}. Move it to the top-level volume's labels.`,
+    ),
   );
 
 function serviceProblems(service: ComposeService): string[] {
@@ -41,6 +36,7 @@ function serviceProblems(service: ComposeService): string[] {
     ...problemsOf('service', deploy.labels),
     ...problemsOf('container', Object.fromEntries(onlyOnContainer)),
     ...mountProblems(service),
+    ...misplacedIn('annotations', service['annotations']),
     ...conflicts,
   ];
 }
@@ -65,7 +61,11 @@ export function checkLabels(project: ComposeProject, { warnings, refusals }: Fin
 
   for (const kind of ['volume', 'network', 'secret', 'config'] as const)
     for (const [name, resource] of Object.entries(project[`${kind}s`]))
-      for (const problem of problemsOf(kind, resource?.labels)) refusals.push(`The ${kind} ${name}: ${problem}`);
+      for (const problem of [
+        ...problemsOf(kind, resource?.labels),
+        ...misplacedIn('driver_opts', resource?.driver_opts),
+      ])
+        refusals.push(`The ${kind} ${name}: ${problem}`);
 }
 
 /** Backups read a service's labels, while Compose puts `labels` only on its containers. */

@@ -258,6 +258,15 @@ function convertMount(name: string, mount: Mount, { refusals }: Findings): Mount
     refusals.push(`Service ${name} mounts ${target} with type ${type}, which stack files do not support.`);
     return [];
   }
+
+  const [, drive] = /^([a-z]):/i.exec(source ?? target) ?? [];
+  if (drive !== undefined && !target.startsWith('/')) {
+    refusals.push(
+      `Service ${name} mounts ${source ?? target}, which Compose reads as a Windows path. Give volume ${drive} a longer name, or use the long syntax.`,
+    );
+    return [];
+  }
+
   const size = Number(mount.tmpfs?.['size'] ?? 0);
   return [
     {

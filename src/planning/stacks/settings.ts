@@ -94,7 +94,7 @@ const SERVICES: readonly Row[] = [
   [
     'volumes.source',
     'converted',
-    'A project file becomes a read-only config. So does a `:ro` project directory with 1 to 32 files and up to 1,000 KB. A writable one becomes a volume. Another absolute path is a bind mount on the node.',
+    'A project file becomes a read-only config. So does a `:ro` project directory with 1 to 32 files and up to 1,000 KB. A writable one becomes a volume. Another absolute path is a bind mount on the node. An unset variable without a default is refused. So are an unknown option and a one-letter volume name in the short syntax.',
   ],
   [below('volumes', 'target read_only volume.nocopy bind.propagation tmpfs.size'), 'kept'],
   ['volumes.tmpfs.mode', 'extra'],

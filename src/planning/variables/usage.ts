@@ -77,6 +77,10 @@ export const variablesIn = (setting: unknown): string[] =>
     .flatMap(mentionsIn)
     .map(({ name }) => name);
 
+/** The variables that a template uses without a default. */
+export const requiredIn = (template: string): string[] =>
+  mentionsIn(template).flatMap(({ name, isOptional }) => (isOptional ? [] : name));
+
 /** A key without a value takes the variable of that name. */
 function environmentOf({ environment }: Fields): [string, string][] {
   const entries = Array.isArray(environment)

@@ -21,10 +21,20 @@ test.each([
   [{ volumes: [{ type: 'volume', target: '/d', volume: { labels: { 'belt.disk': '20gb' } } }] }, {}, 'mount at /d'],
   [{ labels: { 'belt.backup.dumb': 'a' } }, {}, 'Did you mean belt.backup.dump?'],
   [{}, { volumes: { db: { labels: { 'belt.backup.dump': 'a' } } } }, 'The volume db: Cannot apply'],
+  [{ annotations: { 'belt.schedule': '@daily' } }, {}, 'in annotations'],
+  [{ deploy: { labels: { 'blet.schedule': '@daily' } } }, {}, 'Did you mean belt.schedule?'],
+  [{ labels: { 'belts.backup-dump': 'a' } }, {}, 'Did you mean belt.backup.dump?'],
+  [{}, { volumes: { db: { driver_opts: { 'belt.disk': '20gb' } } } }, 'in driver_opts'],
+  [{}, { volumes: { db: { labels: { 'belt-disk': '20gb' } } } }, 'Did you mean belt.disk?'],
   [{ labels: { 'belt.disk': '20gb' } }, {}, 'Move it to a volume'],
   [{}, { volumes: { db: { labels: { 'belt.disc': '20gb' } } } }, 'Did you mean belt.disk?'],
 ])('refuses %j %j, which belt would not apply', (service, top, refusal) => {
   expect(convert(service, top).refusals).toEqual([expect.stringContaining(refusal)]);
+});
+
+test("accepts other programs' labels", () => {
+  const labels = { 'com.example.belt.speed': '1', 'beltway.x': '1', 'beltway.schedule': '1', 'bolt.volume.size': '1' };
+  expect(convert({ labels, annotations: labels, deploy: { labels } }).refusals).toEqual([]);
 });
 
 test("backup labels reach the service, and the containers' labels stay the same", () => {
