@@ -109,7 +109,13 @@ export function simulatedDriver(world, io, name = 'docker') {
   return {
     name,
     // Only the stories of a failed cloud-init pay for the exchange of host keys.
-    abilities: { userData: world.state.failedBoots !== undefined, resize: false, pause: false, destroys: true, givesAddress: 'region' },
+    abilities: {
+      userData: world.state.failedBoots !== undefined,
+      resize: false,
+      pause: false,
+      destroys: true,
+      givesAddress: 'region',
+    },
     validate: async () =>
       world.state.isTokenExpired || outage() === 'credentials'
         ? [{ key: 'token', message: 'The token has expired' }]
