@@ -1,5 +1,6 @@
 # On a dnf host: prints which engine is installed and which versions its repositories offer. Changes no package.
 # include system/package-checks.sh
+require_dnf_source || exit 1
 has=
 for one in docker moby-engine docker-ce; do if rpm -q "$one" >/dev/null 2>&1; then has=$one; fi; done
 # The configured source; empty: whichever is installed. Sources are not exchanged on these hosts.

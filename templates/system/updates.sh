@@ -20,6 +20,7 @@ if command -v apt-get >/dev/null 2>&1; then
   fi
 elif command -v dnf >/dev/null 2>&1; then
   updates() { dnf_updates --refresh; }
+  require_dnf_source || exit 1
   if [ "$act" = update ]; then strict_dnf upgrade --exclude='docker*,moby*,containerd*,runc*' >"$log" 2>&1 || fail; fi
 else
   echo 'packager other'

@@ -13,7 +13,9 @@ import { systemState } from '../../src/swarm/upgrade/system-packages.ts';
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-patches-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-const TOOLS = ['sh', 'env', 'awk', 'grep', 'sed', 'sort', 'wc', 'tail', 'head', 'find', 'touch', 'readlink', 'cat'];
+const TOOLS = 'sh env awk grep sed sort wc tail head find touch readlink cat seq timeout tr'.split(' ');
+/** How apt and dnf list the host's package sources. */
+const SOURCES = `case "$*" in *indextargets*) echo 'Identifier: Packages'; exit ;; *repolist) echo 'base Base'; exit ;; esac`;
 const machine = { name: 'node1', sshUser: 'root' };
 
 /** A host with only these programs. `files` replace those below /etc. */
@@ -23,7 +25,9 @@ function hostWith(programs, files = {}) {
   for (const [name, text] of Object.entries({ calls: '', 'os-release': '', ...files }))
     writeFileSync(path.join(bin, name), text);
   for (const [name, text] of Object.entries({ docker: 'echo 26.1.5', systemctl: '', ...programs }))
-    writeFileSync(path.join(bin, name), `#!/bin/sh\necho "${name} $*" >>${bin}/calls\n${text}\n`, { mode: 0o755 });
+    writeFileSync(path.join(bin, name), `#!/bin/sh\necho "${name} $*" >>${bin}/calls\n${SOURCES}\n${text}\n`, {
+      mode: 0o755,
+    });
   const exec = async (line) => {
     const script = line.replaceAll(/\/var\/lib\/belt|\/etc(\/dnf\/vars)?(?=\/(os-release|releasever))/g, bin);
     const { status, stdout, stderr } = spawnSync('/bin/sh', ['-c', script], { env: { PATH: bin }, encoding: 'utf8' });

@@ -16,8 +16,11 @@ import { renderShell } from '../../../src/files/template.ts';
 const folder = mkdtempSync(path.join(tmpdir(), 'belt-engine-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
+/** How apt and dnf list the machine's package sources. */
+const SOURCES = `case "$*" in *indextargets*) echo 'Identifier: Packages'; exit ;; *repolist) echo 'base Base'; exit ;; esac`;
+
 const program = (name: string, text: string): void =>
-  writeFileSync(path.join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+  writeFileSync(path.join(folder, name), `#!/bin/sh\n${SOURCES}\n${text}\n`, { mode: 0o755 });
 
 /** Returns the install command. Takes the packages that apt would remove, and those that it may remove. */
 function installCommand(removes: readonly string[], removable = ''): string {

@@ -1,6 +1,6 @@
 /** A check for updates that fails has no result. apt is the real one, with folders of its own. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
@@ -64,6 +64,22 @@ describe.runIf(existsSync('/usr/bin/apt-get'))('apt', () => {
     });
   });
 
+  test("quotes apt's errors without their final punctuation", async () => {
+    const port = await closedPort();
+    const { folder, access } = aptMachine(() => `http://127.0.0.1:${port}`);
+    appendFileSync(`${folder}/etc/apt/sources.list`, `deb [trusted=yes] http://127.0.0.1:${port}/other ./\n`);
+
+    const { message } = await CHECKS['--os'](access).catch((error) => error);
+    expect(message).toContain('; E: ');
+    expect(message).not.toMatch(/[:.](;|$)/);
+  });
+
+  test.each(Object.keys(CHECKS))('%s fails without a package source', async (flag) => {
+    const { folder, access } = aptMachine((own) => `copy:${own}`);
+    writeFileSync(`${folder}/etc/apt/sources.list`, '# deb copy:/opt ./\n');
+    await expect(CHECKS[flag](access)).rejects.toThrow(/apt has no package source/);
+  });
+
   test('counts the updates of a repository without a release file', async () => {
     const { access } = aptMachine((folder) => `copy:${folder}`);
     expect(await CHECKS['--os'](access)).toMatchObject({ outdated: 1 });
@@ -77,11 +93,12 @@ describe.runIf(existsSync('/usr/bin/apt-get'))('apt', () => {
 });
 
 describe('dnf', () => {
-  function dnfMachine(script) {
+  function dnfMachine(script, { repositories = 'repo id  repo name\nbase  Base' } = {}) {
     const folder = temporaryFolder();
     for (const name of ['env', 'sh', 'awk', 'grep', 'tail', 'sort', 'sed', 'readlink'])
       symlinkSync(`/usr/bin/${name}`, `${folder}/${name}`);
-    writeFileSync(`${folder}/dnf`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    const repolist = `case $* in *repolist*) echo '${repositories}'; exit ;; esac`;
+    writeFileSync(`${folder}/dnf`, `#!/bin/sh\n${repolist}\n${script}\n`, { mode: 0o755 });
     return accessTo(folder, { PATH: folder });
   }
 
@@ -90,6 +107,11 @@ describe('dnf', () => {
       'case $* in *skip_if_unavailable=False*) echo "Error: Failed to download metadata" >&2; exit 1 ;; esac',
     );
     await expect(CHECKS[flag](access)).rejects.toThrow(/Failed to download metadata/);
+  });
+
+  test.each(Object.keys(CHECKS))('%s fails without an enabled repository', async (flag) => {
+    for (const repositories of ['', 'repo id  repo name'])
+      await expect(CHECKS[flag](dnfMachine('exit 0', { repositories }))).rejects.toThrow(/dnf has no package source/);
   });
 
   test('exits with 100 if there are updates', async () => {
