@@ -36,7 +36,7 @@ async function readServices(ws: WorkspaceView, lost: readonly LostMachine[]): Pr
   if (lost.length === 0) return new Map();
 
   const { readRunningServices } = await import('./reach-lost.ts');
-  const read = (entry: LostMachine): Promise<string[]> => readRunningServices(ws, entry, PROBE.connectMs);
+  const read = (entry: LostMachine): Promise<string[] | null> => readRunningServices(ws, entry, PROBE.connectMs);
   const outcomes = await runAll(lost, read, { limit: PROBE.concurrency, signal: ws.signal, nameOf: deferredKey });
   return new Map(outcomes.flatMap((outcome) => (outcome.ok ? [[outcome.name, outcome.value]] : [])));
 }

@@ -20,8 +20,14 @@ import type { DeferredEntry, FencedNode, LostMachine } from '../../state/deferre
 
 const FINISH = cmd`belt network apply`;
 
-/** The services that lost machines are running now, by `deferredKey()`. */
-export type RunningServices = ReadonlyMap<string, readonly string[]>;
+/** The services that lost machines are running now, by `deferredKey()`. Null if a machine's Docker does not answer. */
+export type RunningServices = ReadonlyMap<string, readonly string[] | null>;
+
+/** Whether the machine has answered, and has not shown that it runs no task. */
+export function mayRunTasks(services: RunningServices, entry: LostMachine): boolean {
+  const own = services.get(deferredKey(entry));
+  return own === null || (own !== undefined && own.length > 0);
+}
 
 export interface LostActivity {
   readonly services: RunningServices;
@@ -35,8 +41,11 @@ const resumeCommand = (some: readonly LostMachine[]): Command =>
   cmd`belt swarm replace ${relocateFlags([...new Set(some.flatMap(({ replacement }) => replacement?.rules ?? []))])}`;
 
 /** Until its data is restored, the relocation takes it from this machine. Afterwards there are two writers. */
-function returnedProblem(entry: LostMachine, name: string, services: readonly string[]): Problem {
-  const fact = `Lost machine ${name} has returned, and runs ${listSome([...services])} outside the swarm`;
+function returnedProblem(entry: LostMachine, name: string, services: readonly string[] | null): Problem {
+  const fact =
+    services === null
+      ? `Lost machine ${name} has returned, and may run its old tasks outside the swarm. Its Docker does not respond`
+      : `Lost machine ${name} has returned, and runs ${listSome([...services])} outside the swarm`;
   const problem = hasUnrestoredData(entry)
     ? { message: `${fact}. The relocation stops it, and copies its data`, commands: [resumeCommand([entry])] }
     : { message: `${fact}. What clients write there does not reach the cluster`, commands: [FINISH] };
@@ -56,7 +65,7 @@ export function deferredProblems(
 ): Problem[] {
   const lost = lostMachines(entries);
   const stateOf = (one: LostMachine): LostMachine['state'] =>
-    restarted.has(deferredKey(one)) || services.get(deferredKey(one))?.length ? 'lost' : one.state;
+    restarted.has(deferredKey(one)) || mayRunTasks(services, one) ? 'lost' : one.state;
   const inState = (...states: readonly LostMachine['state'][]): LostMachine[] =>
     lost.filter((one) => states.includes(one.state === 'removing' ? one.state : stateOf(one)));
   const nameOf = lostNaming(lost);
@@ -67,8 +76,8 @@ export function deferredProblems(
   const problems: Problem[] = [];
 
   for (const entry of lost) {
-    const own = services.get(deferredKey(entry)) ?? [];
-    if (own.length > 0) problems.push(returnedProblem(entry, nameOf(entry), own));
+    const own = services.get(deferredKey(entry)) ?? null;
+    if (mayRunTasks(services, entry)) problems.push(returnedProblem(entry, nameOf(entry), own));
     else if (restarted.has(deferredKey(entry))) problems.push(restartedProblem(nameOf(entry)));
   }
 

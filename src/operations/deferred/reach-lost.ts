@@ -63,12 +63,32 @@ export async function stopNode(ws: WorkspaceView, entry: LostMachine, connection
   });
 }
 
-/** The services that have a running task on the machine. Empty if it does not answer within `connectMs`. */
-export async function readRunningServices(ws: WorkspaceView, entry: LostMachine, connectMs: number): Promise<string[]> {
+/**
+ * The services that have a running task on the machine. Empty if it does not answer within `connectMs`, and null if it
+ * answers but its Docker does not.
+ */
+export async function readRunningServices(
+  ws: WorkspaceView,
+  entry: LostMachine,
+  connectMs: number,
+): Promise<string[] | null> {
   await using connection = await logInToLost(ws, entry, within(connectMs, ws.signal));
   if (connection === null) return [];
 
+  return await listServices(ws, entry, connection);
+}
+
+/** Null if the script fails or times out, because a hung Docker leaves its containers running. */
+export async function listServices(
+  { signal }: Pick<WorkspaceView, 'signal'>,
+  entry: LostMachine,
+  connection: Pick<SshConnection, 'exec'>,
+): Promise<string[] | null> {
   const script = asRoot(entry.machine, renderShell('system/running-tasks.sh'));
-  const { stdout } = await connection.exec(script, { signal: ws.signal, timeoutMs: LIST_TASKS_MS });
+  const result = await connection.exec(script, { signal, timeoutMs: LIST_TASKS_MS }).catch(asBeltError);
+  signal.throwIfAborted();
+  if (isBeltError(result) || result.code !== 0) return null;
+
+  const { stdout } = result;
   return [...new Set([...stdout.matchAll(/^belt: task ([\w.-]{1,63})$/gm)].flatMap(([, name]) => name ?? []))].sort();
 }

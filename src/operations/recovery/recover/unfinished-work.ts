@@ -11,6 +11,7 @@ import { learnDeferred, readDeferred } from '../../../workspace/deferred-work.ts
 import { knownRestores } from '../../../workspace/unfinished-restore.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { readLostActivity } from '../../deferred/kind.ts';
+import { mayRunTasks } from '../../deferred/problems.ts';
 import type { LostMachine } from '../../../state/deferred-entry.ts';
 import { isSameMachine } from '../../../machines/identity.ts';
 
@@ -51,7 +52,7 @@ export async function readReturned(ws: Workspace, outages: readonly Outage[]): P
   // `--from-machine` starts a machine without its services.
   const isRestarted = (one: LostMachine): boolean =>
     restarted.has(deferredKey(one)) && (one.reading?.until ?? 0) < ws.ports.now();
-  return suspects.filter((one) => services.get(deferredKey(one))?.length || isRestarted(one)).map(lostNaming(lost));
+  return suspects.filter((one) => mayRunTasks(services, one) || isRestarted(one)).map(lostNaming(lost));
 }
 
 /** `swarm` is null without quorum. */
