@@ -21,8 +21,9 @@ export const fullDisk = (name: string): Problem =>
 
 function diskProblem(name: string, disk: Disk): Problem {
   const problem = { ...fullDisk(name), message: describeFault(name, disk) ?? '' };
-  if (!disk.isReadOnly) return problem;
-  return { ...problem, severity: 'critical', commands: [cmd`belt ssh ${name}`] };
+  const commands = [cmd`belt ssh ${name}`];
+  if (disk.isReadOnly) return { ...problem, severity: 'critical', commands };
+  return disk.dataPath === undefined ? problem : { ...problem, commands };
 }
 
 /** Measuring what fills a disk walks all its files. */
@@ -37,7 +38,7 @@ async function diskProblems(context: CheckContext, disks: ReadonlyMap<string, Vi
   if (!context.explains) return problems;
 
   for (const [index, { name, disk }] of full.slice(0, EXPLAINED_MAX).entries()) {
-    if (faultOf(disk) !== 'space') continue;
+    if (faultOf(disk) !== 'space' || disk.dataPath !== undefined) continue;
     const { explainFullDisk } = await import('./disk-usage.ts');
     problems[index] = await explainFullDisk(context, fullDisk(name), { name, ...disk });
   }

@@ -1,4 +1,5 @@
 /** Whether a node's disk can still be written. Everything that reports or relieves a disk uses these rules. Pure. */
+import { quotation } from '../../hint.ts';
 
 const GIB = 1024 ** 3;
 
@@ -9,6 +10,8 @@ export interface Disk {
   /** Absent if the file system has no limit, or the agent does not report it. */
   readonly inodes?: { readonly free: number; readonly total: number } | undefined;
   readonly isReadOnly?: boolean | undefined;
+  /** The mount point of a disk that only holds the data of services. Removing images frees nothing there. */
+  readonly dataPath?: string | undefined;
 }
 
 export type DiskFault = 'read-only' | 'space' | 'inodes';
@@ -53,7 +56,10 @@ export function worstDisk<T extends Disk>(disks: readonly T[]): T | undefined {
 export function describeFault(node: string, disk: Disk): string | null {
   const fault = faultOf(disk);
   if (fault === null) return null;
-  if (fault === 'read-only') return `The disk of ${node} is read-only`;
+
+  const subject =
+    disk.dataPath === undefined ? `The disk of ${node}` : `The data disk ${quotation(disk.dataPath)} of ${node}`;
+  if (fault === 'read-only') return `${subject} is read-only`;
   const inodes = fault === 'inodes' ? ` (${disk.inodes?.free} of ${disk.inodes?.total} inodes free)` : '';
-  return `The disk of ${node} is almost full${inodes}`;
+  return `${subject} is almost full${inodes}`;
 }

@@ -3,7 +3,7 @@ import { type Disk, inodesOf } from '../images/disk-space.ts';
 import type { Metric } from './exposition.ts';
 
 export interface Vitals {
-  /** The disks that Docker and the agent write. `used` is in bytes, as in `df`. Empty if the node reports none. */
+  /** The disks that Docker, the agent and services write. `used` is in bytes, as in `df`. Empty if the node reports none. */
   readonly disks: readonly (Disk & { readonly used?: number })[];
   /** How far the node's clock is ahead of this computer's at least, or behind if negative. */
   readonly clockOffsetMs: number | null;
@@ -19,15 +19,20 @@ function diskAt(samples: Samples, mountpoint: string | undefined): Vitals['disks
   const size = value('size_bytes');
   const unused = value('free_bytes');
   const free = value('avail_bytes') ?? unused;
-  if (free === undefined || size === undefined) return [];
+  const isReadOnly = value('readonly') === 1;
+  // The agent cannot measure a file system that its sandbox does not have.
+  if (free === undefined || size === undefined) return isReadOnly ? [{ free: 0, size: 0, isReadOnly }] : [];
 
   const inodes = inodesOf(value('files_free') ?? 0, value('files') ?? 0);
-  return [{ free, size, used: size - (unused ?? free), inodes, isReadOnly: value('readonly') === 1 }];
+  return [{ free, size, used: size - (unused ?? free), inodes, isReadOnly }];
 }
 
 function disksOf(samples: Samples): Vitals['disks'] {
   const used = samples('belt_used_filesystem_info');
-  if (used.length > 0) return used.flatMap(({ labels }) => diskAt(samples, labels['mountpoint']));
+  if (used.length > 0)
+    return used.flatMap(({ labels: { mountpoint, writer } }) =>
+      diskAt(samples, mountpoint).map((disk) => (writer === 'services' ? { ...disk, dataPath: mountpoint } : disk)),
+    );
 
   // An agent of 0.9.0 only names Docker's disk. A read-only root is always full, so the root counts only if the agent
   // finds a disk that it uses as full.

@@ -1,7 +1,9 @@
 /** Host metrics, with node-exporter's names and labels. */
-import { counter, gauge, type Metric } from '../../planning/metrics/exposition.ts';
+import { counter, gauge, type Labels, type Metric } from '../../planning/metrics/exposition.ts';
 import { numberAfter, parseInterfaces, type ReadFile, rowsOf } from './kernel-files.ts';
 import { holds, type HostMount, hostMounts } from '../engine/host-mounts.ts';
+import { type Mount, parseMounts } from '../../planning/volumes/mount-info.ts';
+import { localPath, mayBlock } from './service-folders.ts';
 
 export interface HostPorts {
   readonly read: ReadFile;
@@ -13,6 +15,8 @@ export interface HostPorts {
   readonly dataFolder: string;
   /** The other directories that the node must be able to write. */
   readonly otherFolders?: readonly string[];
+  /** The host paths that services write. They may lead to a network mount that hangs. */
+  readonly serviceFolders?: readonly string[];
   /** Ms since 1970. */
   readonly now: number;
 }
@@ -26,6 +30,8 @@ const SECTOR_BYTES = 512;
 const IGNORED_DISKS = /^(z?ram|loop|fd|(h|s|v|xv)d[a-z]+|nvme\d+n\d+p)\d+$/;
 /** `statfs` on a network or FUSE mount can block for minutes, so only these are measured. */
 const LOCAL_FILESYSTEMS = /^(ext[234]|xfs|btrfs|zfs|f2fs|bcachefs|vfat)$/;
+
+const isOnDisk = ({ fstype, mountpoint }: Mount): boolean => LOCAL_FILESYSTEMS.test(fstype) || mountpoint === '/';
 
 export function hostMetrics(ports: HostPorts): Metric[] {
   const { read, now } = ports;
@@ -68,20 +74,57 @@ function containerMemory(read: ReadFile, hostBytes: number): Readonly<Record<str
   return { MemTotal: limit, MemFree: free, MemAvailable: Math.min(limit, free + cached), Cached: cached, Buffers: 0 };
 }
 
-function filesystemMetrics({ read, statfs, dataFolder, otherFolders = [] }: HostPorts): Metric[] {
+/** The local mounts that hold `folders`. */
+function mountsOf(folders: readonly string[], mounts: readonly HostMount[], own: readonly Mount[]): HostMount[] {
+  const blocking = [...mounts, ...own].filter(mayBlock);
+  const paths = folders.flatMap((folder) => localPath(folder, blocking) ?? []);
+  const holders = new Set(paths.flatMap((path) => mounts.findLast((one) => holds(one, path)) ?? []));
+  return [...holders].filter((one) => isOnDisk(one) || one.fstype === 'tmpfs');
+}
+
+/**
+ * A path at which the agent sees the host's `mount`, given its `own` mounts. Its sandbox may have missed a later mount,
+ * and `statfs` would then measure the file system below.
+ */
+function visiblePath(mount: Mount, own: readonly Mount[]): string | undefined {
+  if (own.length === 0) return mount.mountpoint;
+
+  const isSame = (one: Mount | undefined): boolean => one?.deviceNumber === mount.deviceNumber;
+  return [mount, ...own.filter(isSame)]
+    .map(({ mountpoint }) => mountpoint)
+    .find((path) => {
+      const above = own.filter((one) => holds(one, path)).sort((a, b) => a.mountpoint.length - b.mountpoint.length);
+      return isSame(above.at(-1)) && !above.some(mayBlock);
+    });
+}
+
+/** A device is listed for each of its bind mounts, and one of those can be read-only by itself. */
+function distinctMounts(mounts: readonly HostMount[], used: readonly HostMount[]): HostMount[] {
+  const byDevice = Map.groupBy(mounts, (one) => (one.fstype === 'tmpfs' ? one.deviceNumber : one.device));
+  return [...byDevice.values()].flatMap((same) => {
+    const written = used.filter((one) => same.includes(one));
+    const first = written[0] ?? (same[0] as HostMount);
+    return [...new Set([first, written.find(({ isReadOnly }) => isReadOnly) ?? first])];
+  });
+}
+
+function filesystemMetrics({ read, statfs, dataFolder, otherFolders = [], serviceFolders = [] }: HostPorts): Metric[] {
+  const mounts = hostMounts(read);
+  const own = parseMounts(read('/proc/self/mountinfo'));
+  const ofServices = mountsOf(serviceFolders, mounts, own);
+
   const holdsData = (mount: HostMount): boolean => holds(mount, dataFolder);
-  const byDepth = hostMounts(read).filter(
-    (one) => LOCAL_FILESYSTEMS.test(one.fstype) || one.mountpoint === '/' || (one.fstype === 'tmpfs' && holdsData(one)),
-  );
+  const byDepth = mounts.filter((one) => isOnDisk(one) || (one.fstype === 'tmpfs' && holdsData(one)));
   const data = byDepth.findLast(holdsData);
-  const used = [dataFolder, ...otherFolders].flatMap((folder) => byDepth.findLast((one) => holds(one, folder)) ?? []);
-  // A device is also listed for each of its bind mounts.
-  const distinct = [...Map.groupBy(byDepth, ({ device }) => device).values()].map(
-    (same) => used.find((one) => same.includes(one)) ?? (same[0] as HostMount),
-  );
-  const measured = distinct.flatMap(({ device, fstype, mountpoint, isReadOnly }) => {
+  const ofNode = [dataFolder, ...otherFolders].flatMap((folder) => byDepth.findLast((one) => holds(one, folder)) ?? []);
+  const used = [...ofNode, ...ofServices];
+  const distinct = distinctMounts([...byDepth, ...ofServices], used);
+
+  const labelsOf = ({ device, fstype, mountpoint }: Mount): Labels => ({ device, fstype, mountpoint });
+  const measured = distinct.flatMap((mount) => {
+    const path = ofNode.includes(mount) ? mount.mountpoint : visiblePath(mount, own);
     try {
-      return { labels: { device, fstype, mountpoint }, isReadOnly, stats: statfs(mountpoint) };
+      return path === undefined ? [] : { labels: labelsOf(mount), stats: statfs(path) };
     } catch {
       return [];
     }
@@ -101,12 +144,14 @@ function filesystemMetrics({ read, statfs, dataFolder, otherFolders = [] }: Host
     gauge(
       'node_filesystem_readonly',
       'Whether the file system is read-only.',
-      measured.map(({ labels, isReadOnly }) => [labels, Number(isReadOnly)]),
+      distinct.map((one) => [labelsOf(one), Number(one.isReadOnly)]),
     ),
     gauge(
       'belt_used_filesystem_info',
-      'The file systems that Docker Engine and the agent write.',
-      distinct.filter((one) => used.includes(one)).map(({ mountpoint }) => [{ mountpoint }, 1]),
+      'The file systems that Docker Engine, the agent or only services write.',
+      distinct
+        .filter((one) => used.includes(one))
+        .map((one) => [{ mountpoint: one.mountpoint, writer: ofNode.includes(one) ? 'node' : 'services' }, 1]),
     ),
     gauge(
       'belt_data_filesystem_info',

@@ -10,6 +10,7 @@ import { CONTAINERD_ROOT, realFolders } from '../engine/host-mounts.ts';
 import { hostMetrics } from './host.ts';
 import { kernelFileReader } from './kernel-files.ts';
 import { meshMetrics, type SentBytes } from './mesh.ts';
+import { ALL_TASKS, writtenFolders } from './service-folders.ts';
 import { TaskCollector } from './tasks.ts';
 import { programOutput } from '../../concurrency/subprocess.ts';
 
@@ -33,6 +34,7 @@ export class NodeCollector {
   readonly #mesh: () => Promise<Metric[]>;
   #deadline = AbortSignal.abort();
   #sent: SentBytes = new Map();
+  #written: readonly string[] = [];
 
   constructor(ports: CollectorPorts) {
     const { socketPath } = ports.engine;
@@ -50,18 +52,39 @@ export class NodeCollector {
     this.#deadline = AbortSignal.timeout(TIMEOUT_MS);
     const mesh = hasMesh() ? await this.#mesh().catch(() => null) : undefined;
     // Tasks are read right before the host's clock, which dates their counters too.
-    const tasks = await this.#tasks?.collect().catch(() => null);
+    const [tasks, serviceFolders] = await Promise.all([
+      this.#tasks?.collect().catch(() => null),
+      this.#serviceFolders(),
+    ]);
     const dataFolder = engine.socketPath === null ? folder : engine.dataRoot;
     const otherFolders = realFolders(engine.socketPath === null ? [] : [folder, CONTAINERD_ROOT]);
     const success = Object.entries({ tasks, mesh }).map(
       ([collector, metrics]) => [{ collector }, metrics === undefined ? null : Number(metrics !== null)] as const,
     );
     return [
-      ...hostMetrics({ read: this.#read, statfs: statfsSync, dataFolder, otherFolders, now: clock.now() }),
+      ...hostMetrics({
+        read: this.#read,
+        statfs: statfsSync,
+        dataFolder,
+        otherFolders,
+        serviceFolders,
+        now: clock.now(),
+      }),
       ...(tasks ?? []),
       ...(mesh ?? []),
       gauge('belt_collector_success', 'Whether each collector succeeded.', success),
     ];
+  }
+
+  /** A full disk can hang the engine, so its last answer counts until the next one. */
+  async #serviceFolders(): Promise<string[]> {
+    const { socketPath, dataRoot } = this.#ports.engine;
+    if (socketPath === null) return [];
+
+    this.#written = await askEngine(socketPath, { method: 'GET', path: ALL_TASKS }, this.#deadline)
+      .then(writtenFolders)
+      .catch(() => this.#written);
+    return [`${dataRoot}/volumes`, ...this.#written];
   }
 
   async #collectMesh(): Promise<Metric[]> {

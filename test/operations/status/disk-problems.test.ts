@@ -1,11 +1,14 @@
 /** From a node's mounts to the problem that status and doctor report, and to the error of a deployment. */
-import { expect, test } from 'vitest';
+import { mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { DISK_CHECKS } from '../../../src/operations/images/problems.ts';
 import { formatMetrics } from '../../../src/planning/metrics/exposition.ts';
 import { diskPercent, usageOf } from '../../../src/planning/metrics/usage.ts';
 import { vitalsOf } from '../../../src/planning/metrics/vitals.ts';
 import { hostMetrics } from '../../../src/swarm-agent/metrics/host.ts';
+import { writtenFolders } from '../../../src/swarm-agent/metrics/service-folders.ts';
 import { diagnose } from '../../../src/swarm/stacks/diagnose.ts';
 
 const DOCKER = '/var/lib/docker';
@@ -71,4 +74,62 @@ test('a failed pull names the disk', async () => {
 
   const lines = await diagnose(swarm, { service: 'web', reason: 'failed', task }, context);
   expect(lines).toContainEqual(expect.stringMatching(/node1 .*0 of 2000 inodes/));
+});
+
+describe("a service's data on another file system", () => {
+  const ROOT = '1 0 8:1 / / rw - ext4 /dev/sda1 rw';
+  const DATA = '2 1 8:2 / /srv/db rw - ext4 /dev/sdb rw';
+  const REMOUNTED = '2 1 8:1 /srv/db /srv/db ro - ext4 /dev/sda1 rw';
+  const VOLUME = `${DOCKER}/volumes/db/_data`;
+
+  const task = (Source, { Type = 'bind', RW = true, Created = 1 } = {}) => ({
+    Created,
+    State: 'exited',
+    Labels: { 'com.docker.swarm.task.name': `db.1.task${Created}` },
+    Mounts: [{ Type, Source, RW }],
+  });
+
+  /** Every file system but the root is full. */
+  async function check(mount, tasks, { isStale = false } = {}) {
+    const host = `${ROOT}\n${mount}`;
+    const tables = { '/proc/1/mountinfo': host, '/proc/self/mountinfo': isStale ? ROOT : host };
+    const measured = [];
+    const statfs = (path) => {
+      measured.push(path);
+      return path === '/' ? HEALTHY : { ...HEALTHY, bavail: 0 };
+    };
+
+    const ports = { read: (file) => tables[file] ?? '', statfs, dataFolder: DOCKER, now: 0 };
+    const problems = await problemsOf(hostMetrics({ ...ports, serviceFolders: writtenFolders(tasks) }));
+    return { problems, measured };
+  }
+
+  test.each([
+    ['a full disk', DATA, [task('/srv/db/pg')], [/warning: .*"\/srv\/db" of node1 is almost full/]],
+    ["a read-only bind mount of Docker's disk", REMOUNTED, [task('/srv/db')], [READ_ONLY]],
+    ['a full volume', `2 1 0:9 / ${VOLUME} rw - tmpfs tmpfs rw`, [task(VOLUME, { Type: 'volume' })], [/almost full/]],
+    ['a disk that the service only reads', REMOUNTED, [task('/srv/db', { RW: false })], []],
+    ['a disk that only an earlier version wrote', DATA, [task('/srv/new', { Created: 2 }), task('/srv/db')], []],
+  ])('%s', async (_, mount, tasks, expected) => {
+    expect((await check(mount, tasks)).problems).toEqual(expected.map((one) => expect.stringMatching(one)));
+  });
+
+  test('is found through a link', async () => {
+    const folder = realpathSync(mkdtempSync(`${tmpdir()}/belt-disks-`));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    symlinkSync('/srv/db', `${folder}/link`);
+
+    const { problems } = await check(DATA, [task(`${folder}/link`, { Type: 'volume' })]);
+    expect(problems).toEqual([expect.stringContaining('/srv/db')]);
+  });
+
+  test("is read-only although the agent's sandbox has missed its mount", async () => {
+    const result = await check(DATA.replace(/rw$/, 'ro'), [task('/srv/db')], { isStale: true });
+    expect(result).toEqual({ problems: [expect.stringMatching(READ_ONLY)], measured: ['/'] });
+  });
+
+  test('is never touched on or below a network mount', async () => {
+    const result = await check(`3 1 0:7 / /srv rw - nfs4 server:/ rw\n${DATA}`, [task('/srv/db')]);
+    expect(result).toEqual({ problems: [], measured: ['/'] });
+  });
 });
