@@ -7,7 +7,7 @@ import { BeltError } from '../../src/errors.ts';
 import { RECOVER } from '../../src/hint.ts';
 import { detailsOf } from '../../src/operations/dashboard/view/details.ts';
 import { nodeViews } from '../../src/operations/dashboard/view/nodes.ts';
-import { groupViews, quorumView } from '../../src/operations/dashboard/view/overview.ts';
+import { backupOf, groupViews, quorumView } from '../../src/operations/dashboard/view/overview.ts';
 import { ownProblems } from '../../src/operations/dashboard/view/problems.ts';
 import { warning } from '../../src/planning/problems/problem.ts';
 import { quorumError } from '../../src/planning/swarm/survey.ts';
@@ -108,4 +108,18 @@ test('a time has its date, unless it is from today', () => {
 
   expect(timestamp(new Date(2027, 0, 10, 0, 1).getTime(), today)).toBe('00:01:00');
   expect(timestamp(new Date(2027, 0, 9, 23, 59).getTime(), today)).toBe('2027-01-09 23:59:00');
+});
+
+test('the overview does not count a backup that is damaged or deleted', () => {
+  const schedule = { state: { lastComplete: { id: 'new', takenAt: 2 }, schedule: null, run: null, problem: null } };
+  const listed = (status) => [
+    { name: 'new', at: 2, status },
+    { name: 'old', at: 1, status: 'complete' },
+  ];
+  const checks = { problems: [warning('backup/missing', 'deleted', RECOVER)] };
+  const timeWith = (sources) => backupOf(observe({ schedule, ...sources }), 3).at;
+
+  expect(timeWith({ backups: listed('complete') })).toBe(2);
+  expect(timeWith({ backups: listed('damaged') })).toBe(1);
+  expect(timeWith({ checks })).toBeNull();
 });

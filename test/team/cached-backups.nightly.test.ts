@@ -1,5 +1,5 @@
 /** A cluster that had its backups in `.belt/` before it got a store. */
-import { rmSync } from 'node:fs';
+import { globSync, rmSync, truncateSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
@@ -24,4 +24,8 @@ test('a backup in the cache counts until the cache is gone, and the next one is 
 
   expect((await owner.done('backup create')).stderr).toContain(`to ${team.file.store}`);
   expect((await team.job('bob', 'backup verify')).stdout).toContain('complete');
+
+  expect((await owner.done('swarm status')).stdout).toMatch(/Last complete backup: \w+ ago \([\d-]+\)/);
+  for (const manifest of globSync(`${team.file.store}/**/catalog/*.json`)) truncateSync(manifest);
+  expect((await owner.done('swarm status')).stdout).toContain('Last complete backup: damaged');
 }, 300_000);

@@ -34,7 +34,7 @@ function lookFor({ ws, isThorough, explains }: CheckContext, backup: RecordedBac
   return backupFinder(ws, isThorough ? LOOK_MS.thorough : LOOK_MS.quick)(backup);
 }
 
-/** Whether the last complete backup still exists. Null if there is none, or belt does not look. */
+/** Whether the last complete backup is still intact. Null if there is none, or belt does not look. */
 export async function readBackupPresence(context: CheckContext): Promise<Presence | null> {
   const last = (await context.read(readBackups))?.lastComplete;
   return last == null ? null : lookFor(context, last);
@@ -89,6 +89,11 @@ const deletedBackupCheck: ProblemCheck = {
       const isWatched = presence.lacksAccess && state.schedule?.entry.to === to;
       const unchecked = isThorough && !isWatched ? [`Failed to look for backup ${id}: ${presence.why}`] : [];
       return { problems: [], unknown: [DELETED], unchecked };
+    }
+
+    if (presence.state === 'damaged') {
+      const damage = `The last complete backup (${id}) in ${to} is damaged: ${presence.why}`;
+      return { problems: [warning(DELETED, damage, cmd`belt backup create --full`)] };
     }
 
     const message = `The last complete backup (${id}) is no longer in ${to}`;

@@ -2,7 +2,7 @@
 import { cmd, RECOVER } from '../../hint.ts';
 import { type CheckResult, type Problem, warning } from '../../planning/problems/problem.ts';
 import type { MissingPart } from '../../planning/backups/manifest.ts';
-import { type BackupState, PARTS_MAX } from '../../swarm/backups/record.ts';
+import { type BackupState, PARTS_MAX, recordedCondition } from '../../swarm/backups/record.ts';
 import { spanOf } from '../../range/counted.ts';
 import { describeData } from '../../planning/volumes/copies.ts';
 
@@ -34,8 +34,10 @@ function lastBackupProblems(last: BackupState['last']): { problems: Problem[]; u
   // Damaged files have no parts, and neither has the record of an earlier release.
   const rest = parts.length === PARTS_MAX ? ['more parts may be missing'] : missing.slice(parts.length);
   if (rest.length > 0) {
-    const message = `The last backup is partial: ${rest.map((why) => why.replace(/\.$/, '')).join('; ')}`;
-    problems.push(warning('backup/partial/other', message, cmd`belt backup create`));
+    const condition = recordedCondition(last);
+    const message = `The last backup is ${condition}: ${rest.map((why) => why.replace(/\.$/, '')).join('; ')}`;
+    const command = condition === 'damaged' ? cmd`belt backup create --full` : cmd`belt backup create`;
+    problems.push(warning('backup/partial/other', message, command));
   }
   if (warnings.length > 0) problems.push(warning('backup/warning', warnings.join(' '), cmd`belt backup show ${id}`));
 

@@ -12,16 +12,18 @@ import { manifestFile } from '../../swarm/backups/catalog.ts';
 import { clusterFolderName } from '../../swarm/backups/ownership.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { identitiesFor } from './backup-files.ts';
 import { sharedDestination } from './backup-facts.ts';
-import { isInBeltFolder, ownDirectory } from './destination.ts';
+import { type DestinationChoice, isInBeltFolder, openDestination, ownDirectory } from './destination.ts';
+import { type FullEntry, listFullBackups } from './formats/full-backups.ts';
 import { filesAt, isStoreUrl } from './store-access.ts';
 import { listBackups } from './volume-storage.ts';
 
 /** How long a bucket may take to answer, ms. */
 export const LOOK_MS = { quick: 2_000, thorough: 15_000 } as const;
 
-/** The codes of a bucket that this user cannot open, as opposed to one that fails. */
-const NO_ACCESS: readonly string[] = ['config', 'protected', 'forbidden'];
+/** The codes of a destination whose credentials or key this user lacks, as opposed to one that fails. */
+const NO_ACCESS: readonly string[] = ['config', 'protected', 'forbidden', 'usage'];
 
 /** A full backup has an ID. An archive of belt 0.8 or earlier is known by its volume and its time. */
 export interface RecordedBackup {
@@ -50,17 +52,34 @@ function absenceIn(ws: WorkspaceView, to: string | null): Presence {
   // With a store, every cluster folder is a cache.
   const isCache = isInBeltFolder(ws, to) && readStoreFile(files) !== null;
   if (isCache || to.startsWith(ownDirectory(ws))) return MISSING;
-  return { state: 'unknown', why: `${to} is on another computer, or is not mounted`, lacksAccess: true };
+  return { state: 'unknown', why: `${to} is on another computer, is not mounted, or was deleted`, lacksAccess: true };
 }
 
-/** Returns a function that lists each destination once. It never prompts, and all its requests end within `limitMs`. */
+/** Throws for a backup of a newer belt, which may well be intact. */
+function presenceOf(entry: FullEntry | undefined): Presence {
+  if (entry === undefined) return MISSING;
+  if (entry.error?.code === 'state_newer') throw entry.error;
+  if (entry.condition !== 'damaged') return FOUND;
+
+  // The parts that a partial backup lacks come first.
+  return { state: 'damaged', why: entry.problems.at(-1) ?? '' };
+}
+
+/**
+ * Returns a function that judges a backup as `belt backup ls` does, and lists each destination once. It never prompts,
+ * and all its requests end within `limitMs`. Without the backup key, a backup is missing or unknown.
+ */
 export function backupFinder(origin: WorkspaceView, limitMs: number): (backup: RecordedBackup) => Promise<Presence> {
   const signal = within(limitMs, origin.signal);
   const ws = origin.with({}, { signal, listener: { ...SILENT, ask: () => Promise.resolve(false) } });
 
-  const manifestsIn = memoize(async (to: string): Promise<string[]> => {
+  const choiceOf = (to: string): DestinationChoice => {
     const shared = sharedDestination(ws);
-    const root = await filesAt(ws, to, { shared: shared && to.startsWith(shared.to) ? shared : undefined });
+    return { location: to, shared: shared && to.startsWith(shared.to) ? shared : undefined };
+  };
+  const catalogIn = memoize(async (to: string) => listFullBackups(await openDestination(ws, choiceOf(to))));
+  const manifestsIn = memoize(async (to: string): Promise<string[]> => {
+    const root = await filesAt(ws, to, choiceOf(to));
     const listed = await root.within(clusterFolderName(ws.cluster().tag.clusterId)).list('catalog');
     return listed.map(({ name }) => `catalog/${name}`);
   });
@@ -68,8 +87,15 @@ export function backupFinder(origin: WorkspaceView, limitMs: number): (backup: R
     if (id !== undefined) return (await manifestsIn(to)).includes(manifestFile(id));
     return (await listBackups(ws, to, volume)).backups.some(({ stamp }) => timeOfStamp(stamp) >= at);
   };
+  const judge = async (to: string, { id }: RecordedBackup): Promise<Presence> => {
+    if (id !== undefined) return presenceOf((await catalogIn(to)).entries.find((one) => one.id === id));
+
+    // An archive has no manifest to check it against, but it is useless without the key too.
+    identitiesFor(ws, undefined);
+    return FOUND;
+  };
   const look = async (backup: RecordedBackup): Promise<Presence> => {
-    for (const to of placesOf(ws, backup.to)) if (await isIn(to, backup)) return FOUND;
+    for (const to of placesOf(ws, backup.to)) if (await isIn(to, backup)) return judge(to, backup);
     return absenceIn(ws, backup.to);
   };
 

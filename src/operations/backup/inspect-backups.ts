@@ -198,7 +198,7 @@ export async function verifyEntry(
     if (inventory === null)
       unchecked.set(
         place,
-        `${place} has no inventory, so a missing file would go unnoticed. Unless a prune is running, test it with belt backup drill.`,
+        `The list of the files in ${place} is missing, so a deleted file would go unnoticed. Unless a prune is running, test it with belt backup drill.`,
       );
     else
       files.push({

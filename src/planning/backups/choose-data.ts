@@ -3,6 +3,7 @@ import { BeltError, cmd } from '../../errors.ts';
 import { type BackupName, backupsOfHome, newestBackup, timeOfStamp } from '../volumes/backups.ts';
 import { type BackupRef, describeData, homeOf, isBindPath } from '../volumes/copies.ts';
 import { currentHome, hasOneHome, type VolumeView } from '../volumes/locate.ts';
+import { type BackupRequest, listCommand } from './choose.ts';
 import { isEmptyDirectory, stampedIn, versionOfCopy } from './coverage.ts';
 import { currentLine, type DataHistory, isOnLine, marksOf, mergeHistories, wasBornUndone } from './history.ts';
 import { lastSwitches } from './switches.ts';
@@ -49,7 +50,7 @@ export function chooseData(version: DataVersion | undefined, archive: Archive | 
 /** The cluster's data, and the restores that the cluster knows. */
 export type HistoryView = VolumeView & { readonly history: DataHistory };
 
-export interface DataRequest {
+export interface DataRequest extends Pick<BackupRequest, 'location' | 'identity'> {
   /** The ID of a backup, or `latest`. */
   readonly id: string;
   readonly volume: string;
@@ -188,7 +189,10 @@ export function chooseVersion(
 
   const intact = line.find((one) => one.lineage === version.lineage && one.isIntact);
   throw new BeltError('state_damaged', `Backup ${version.id} of ${describeData(volume)} is damaged`, {
-    hint: `${intact === undefined ? '' : `Backup ${intact.id} is intact. `}Pass --force to try the damaged one. Only verified data is restored.`,
+    hint: {
+      commands: [listCommand(request)],
+      text: `${intact === undefined ? '' : `Backup ${intact.id} is intact. `}Pass --force to try the damaged one. Only verified data is restored.`,
+    },
   });
 }
 

@@ -227,6 +227,13 @@ export const noBackups = (location: string): BeltError =>
     hint: 'If the backups are stored elsewhere, as by a colleague, specify their destination with --from.',
   });
 
+/** Lists the backups that the request has searched, with their condition. */
+export function listCommand({ location, identity }: Pick<BackupRequest, 'location' | 'identity'>): Command {
+  const from = location === undefined ? [] : ['--from', location];
+  const key = identity === undefined ? [] : ['--identity', identity];
+  return cmd`belt backup ls ${[...from, ...key]}`;
+}
+
 function whyUnusable(entry: ListEntry, { entries }: Catalog<ListEntry>, request: BackupRequest): BeltError | null {
   const isDamaged = entry.condition === 'damaged';
   if (!requiresState(request) || request.force === true || (!isDamaged && isUsable(entry, request))) return null;
@@ -234,7 +241,12 @@ function whyUnusable(entry: ListEntry, { entries }: Catalog<ListEntry>, request:
   return new BeltError(
     isDamaged ? 'state_damaged' : 'refused',
     `Backup ${entry.id} is ${entry.condition}.\n${listSome([...entry.problems], 0, '\n')}`,
-    { hint: `${otherBackup(entries)} Pass --force to restore the intact parts of this one.` },
+    {
+      hint: {
+        commands: isDamaged ? [listCommand(request)] : undefined,
+        text: `${otherBackup(entries)} Pass --force to restore the intact parts of this one.`,
+      },
+    },
   );
 }
 

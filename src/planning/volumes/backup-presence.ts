@@ -1,6 +1,7 @@
-/** Whether a backup that the cluster has recorded is still in its destination. Only one that was found counts. */
+/** Whether a backup that the cluster has recorded is intact in its destination. Only one that was found counts. */
 export type Presence =
   | { readonly state: 'found' | 'missing' }
+  | { readonly state: 'damaged'; readonly why: string }
   | {
       readonly state: 'unknown';
       readonly why: string;

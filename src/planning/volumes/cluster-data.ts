@@ -14,6 +14,7 @@ export interface DataAtRisk {
 
 function whyNotCounted(backup: BackupRef, presence: Presence | undefined): string[] {
   if (presence?.state === 'unknown') return [`its backup could not be checked: ${presence.why}`];
+  if (presence?.state === 'damaged') return [`its backup is damaged: ${presence.why}`];
   return presence?.state === 'missing' ? [`its backup is no longer in ${backup.to ?? "the cluster's folder"}`] : [];
 }
 

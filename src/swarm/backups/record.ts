@@ -1,7 +1,13 @@
 /** The cluster record `backups`: the schedule, the last results, and the claim of the run in progress. */
 import * as v from 'valibot';
 
-import { MissingPart, backupCondition, type CatalogEntry, dataVersions } from '../../planning/backups/manifest.ts';
+import {
+  MissingPart,
+  type BackupCondition,
+  backupCondition,
+  type CatalogEntry,
+  dataVersions,
+} from '../../planning/backups/manifest.ts';
 import { OldSchedule } from '../../planning/backups/old-schedule.ts';
 import { BackupEntry } from '../../planning/backups/specification.ts';
 import { ClusterRecord, type RecordClient } from '../records/cluster-record.ts';
@@ -127,6 +133,15 @@ export function resultsOf(
   const newer = <T extends v.InferOutput<typeof Taken>>(own: T | undefined, old: T | null): T | null =>
     old !== null && old.to !== to && old.takenAt > (own?.takenAt ?? 0) ? old : (own ?? null);
   return { last: newer(last, before.last), lastComplete: newer(complete && taken(complete), before.lastComplete) };
+}
+
+/** `missing` lists the damaged files after the parts. The record of an earlier release has no parts to tell them apart. */
+export function recordedCondition({
+  missing,
+  parts,
+}: Pick<NonNullable<BackupState['last']>, 'missing' | 'parts'>): BackupCondition {
+  if (missing.length === 0) return 'complete';
+  return parts !== undefined && missing.length > parts.length ? 'damaged' : 'partial';
 }
 
 export const hasRunningBackup = ({ run }: BackupState, now: number): boolean => run !== null && run.until > now;

@@ -1,6 +1,6 @@
 /** Reads the volumes, backups, domains and load balancers. */
 import { type BeltError, failureIn, isBeltError } from '../../../errors.ts';
-import type { BackupState } from '../../../swarm/backups/record.ts';
+import { type BackupState, recordedCondition } from '../../../swarm/backups/record.ts';
 import { listNodes } from '../../../swarm/client/nodes.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { lastKnownRecords, readDataRecord } from '../../../swarm/volumes/data-record.ts';
@@ -53,11 +53,11 @@ export async function readBackups(ws: Workspace, state: BackupState | BeltError 
   if (last === null) return [];
 
   const earlier = lastComplete === null || lastComplete.id === last.id ? [] : [{ ...lastComplete, missing: [] }];
-  return [last, ...earlier].map(({ id, takenAt, missing }) => ({
-    name: id,
-    at: takenAt,
-    status: missing.length === 0 ? 'complete' : 'partial',
-    problems: missing,
+  return [last, ...earlier].map((one) => ({
+    name: one.id,
+    at: one.takenAt,
+    status: recordedCondition(one),
+    problems: one.missing,
     contents: null,
   }));
 }

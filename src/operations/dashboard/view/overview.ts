@@ -1,4 +1,5 @@
 /** The overview page: health, quorum, price, backup and groups. Pure. */
+import type { BackupState } from '../../../swarm/backups/record.ts';
 import { quorumOf } from '../../../planning/topology/quorum.ts';
 import { counted } from '../../../range/counted.ts';
 import type { Inventory } from '../cluster/access.ts';
@@ -66,6 +67,17 @@ export function priceOf(inventory: Inventory | null, prices: Prices | null): Ove
   return hourly === 0 ? null : { hourly, currency, others, unknown, datacenters: [...datacenters] };
 }
 
+/** The recorded backup's time, or that of the newest intact backup if a listing or check has found that one unusable. */
+function intactBackupAt({ backups, checks }: Observed, recorded: BackupState['lastComplete']): number | null {
+  if (recorded === null) return null;
+
+  const isReported = checks?.problems.some(({ id }) => id === 'backup/missing');
+  const isDamaged = backups?.some(({ name, status }) => name === recorded.id && status === 'damaged');
+  if (!isReported && !isDamaged) return recorded.takenAt;
+
+  return backups?.find(({ name, status }) => name !== recorded.id && status === 'complete')?.at ?? null;
+}
+
 /** The last complete backup. Without `belt backup`: the last state file of an earlier release. */
 export function backupOf(observed: Observed, now: number): Overview['backup'] {
   const { managers, machines, backups } = observed;
@@ -73,7 +85,7 @@ export function backupOf(observed: Observed, now: number): Overview['backup'] {
     const { lastComplete, schedule, run, problem } = observed.schedule.state;
     // The claim of an interrupted backup stays in the record after it expires.
     const runningSince = run !== null && run.until > now ? run.since : null;
-    return { at: lastComplete?.takenAt ?? null, everyMs: schedule?.everyMs ?? null, runningSince, problem };
+    return { at: intactBackupAt(observed, lastComplete), everyMs: schedule?.everyMs ?? null, runningSince, problem };
   }
 
   const scheduled = managers?.status?.backup;
