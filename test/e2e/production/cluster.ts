@@ -109,10 +109,10 @@ export class ProductionCluster extends Session {
   async printDiagnostics() {
     const { stdout, stderr } = await this.tried('swarm status');
     console.log(stdout, stderr);
-    for (const name of MANAGERS)
+    for (const name of [...MANAGERS, 'node1', 'node2'])
       for (const unit of ['belt-agent', 'belt-controller'])
         console.log(await this.inside(name, `journalctl -q -u ${unit} -n 15`).catch(String));
     for (const name of [...MANAGERS, 'node1', 'node2'])
-      console.log(await this.inside(name, 'journalctl -q -u docker -n 30').catch(String));
+      console.log(await this.inside(name, 'journalctl -q -u docker | grep -v net.ipv4.vs | tail -n 40').catch(String));
   }
 }
