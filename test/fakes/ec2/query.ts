@@ -24,6 +24,10 @@ export function filtered<T>(items: readonly T[], p: Params, read: (item: T, name
     patterns: texts((f as Params)['Value']).map(pattern),
   }));
   return items.filter((item) =>
-    filters.every(({ name, patterns }) => patterns.some((one) => one.test(read(item, name) ?? '\0'))),
+    filters.every(({ name, patterns }) => {
+      // A filter on a tag never matches a resource without that tag, not even with `*`.
+      const value = read(item, name);
+      return value !== undefined && patterns.some((one) => one.test(value));
+    }),
   );
 }
