@@ -43,7 +43,7 @@ test('a write whose leader died before it answered: unknown, and the same line a
   const sound = readFileSync(start, 'utf8');
   writeFileSync(
     start,
-    sound.replace(/^exec /m, `export BELT_DIE_AFTER=lost-answer NODE_OPTIONS=--import=${DIE_AFTER_APPEND}\nexec `),
+    sound.replace(/^exec /m, `export BELT_DIE_AFTER='"lost-answer"' NODE_OPTIONS=--import=${DIE_AFTER_APPEND}\nexec `),
   );
   await restart('mg0');
 
