@@ -169,6 +169,11 @@ const NIGHTLY = [
   'test/release/old-schedule.test.ts',
   // MinIO behind TLS, and SeaweedFS. CI runs the stores' errors on a stand-in, and backups to MinIO without TLS.
   'test/stores/real-stores.test.ts',
+  // The longest scenarios on real agents. CI runs members in store.integration.test.ts, and replacements and repeated
+  // commands in the simulator.
+  'test/team/year.integration.test.ts',
+  'test/clouds/node-lifecycle.integration.test.ts',
+  'test/sessions/local-second-lines.test.ts',
   // Builds a Next.js application. CI runs the same verdict on a plain server.
   'test/domains/real/next.test.ts',
 ];

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { ALL_COMMANDS } from '../../src/cli/commands.ts';
-import { launch } from './launch.ts';
+import { launch, reportsOf } from './launch.ts';
 
 /** These reach data only through the code of a command that the enumeration runs, or delete a copy as an ending does. */
 const SAME_AS = {
@@ -24,8 +24,6 @@ async function commandsThatChangeData() {
   }
   return paths;
 }
-
-const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
 
 // `.ci/search enumeration` runs every history of up to three operations.
 test('every operation and a sample of pairs keep their rows, and no command that changes data is left out', async () => {

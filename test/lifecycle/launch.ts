@@ -13,3 +13,5 @@ export function launch(...args) {
     );
   });
 }
+
+export const reportsOf = ({ failures }) => failures.map(({ report }) => report).join('\n\n');
