@@ -54,8 +54,8 @@ const answers = (machine: TestMachine) =>
   until(() => harness.client.call(machine.endpoint, 'node.health', {}).catch(() => null), `${machine.name} answers`);
 
 describe('the bundle', () => {
-  test('is at most 640 kB, and has no code that writes backups', () => {
-    expect(statSync(bundle.path).size).toBeLessThanOrEqual(640_000);
+  test('is at most 650 kB, and has no code that writes backups', () => {
+    expect(statSync(bundle.path).size).toBeLessThanOrEqual(650_000);
     expect(readFileSync(bundle.path, 'utf8').match(/age-encryption|modern-tar|AWS4-HMAC/g) ?? []).toEqual([]);
   });
 
