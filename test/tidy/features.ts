@@ -24,7 +24,7 @@ const FEATURES = [
     'docker',
   ],
   ...['groups', 'autoscaling', 'stacks', 'proxy', 'services', 'tokens', 'invitations', 'metrics', 'backup-schedules'],
-  ...['store', 'members'],
+  ...['store', 'access', 'members'],
 ];
 const SPANNING = [
   'resources',

@@ -22,9 +22,18 @@ export const KEY_FILE = 'trust-key:';
 /** Whether a fact guards deployments or removals. Deploy tokens can read only these. */
 export const isGuard = (key: string): boolean => key === 'protected' || key === 'trust' || key.startsWith(KEY_FILE);
 
+/** The prefix of the facts that list the IDs of retired keys (withdrawals.ts), the newest last. */
+export const RETIRED_PREFIX = 'retired-';
+export const RETIRED_MAX = 200;
+export const UNFINISHED_FACT = 'unfinished-access';
+
+const ACCESS_FACTS = [UNFINISHED_FACT, 'key-store', 'key-holders', 'invitation-sources'];
+
 /** Whether a fact decides who may reach or change the cluster. A restore never brings back an earlier value of these. */
 export const isAccessKey = (key: string): boolean =>
   isGuard(key) ||
+  key.startsWith(RETIRED_PREFIX) ||
+  ACCESS_FACTS.includes(key) ||
   /(^|\.)(allow_from|open|open_from|members_from|member_addresses|ssh_keys|ssh_key_fingerprint)$/.test(key);
 
 export const accessFacts = (facts: Facts): Facts =>
@@ -69,7 +78,18 @@ export function withValues(facts: Facts, values: FactValues, author: Omit<Fact, 
 export function newestFacts(preferred: Facts, other: Facts): Facts {
   const rank = ({ at, isInherited }: Fact): number => (isInherited ? 0 : at);
   const newer = Object.entries(other).filter(([key, fact]) => !preferred[key] || rank(fact) > rank(preferred[key]));
-  return { ...preferred, ...Object.fromEntries(newer) };
+  const merged = { ...preferred, ...Object.fromEntries(newer) };
+
+  for (const [key, fact] of Object.entries(merged))
+    if (key.startsWith(RETIRED_PREFIX)) merged[key] = withAllRetired(fact, [preferred[key], other[key]]);
+  return merged;
+}
+
+/** A key stays retired even if the newer list comes from a restored cluster that never knew of it. */
+function withAllRetired(newest: Fact, versions: readonly (Fact | undefined)[]): Fact {
+  const idsOf = (fact: Fact | undefined): unknown[] => (Array.isArray(fact?.value) ? fact.value : []);
+  const missing = versions.flatMap(idsOf).filter((id) => !idsOf(newest).includes(id));
+  return missing.length === 0 ? newest : { ...newest, value: [...missing, ...idsOf(newest)].slice(-RETIRED_MAX) };
 }
 
 /** `alice at 2026-05-04T10:15:00Z`. */

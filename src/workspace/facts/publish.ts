@@ -13,6 +13,7 @@ import {
   withValues,
 } from '../../planning/facts/fact.ts';
 import { baseOf, mergeFacts, type MergeInput } from '../../planning/facts/merge.ts';
+import { changeOfEdits, factsOfChange } from '../../planning/facts/withdrawals.ts';
 import { CONFLICTS, type RecordClient } from '../../swarm/records/cluster-record.ts';
 import { readFileSettings } from '../read-settings.ts';
 import type { WorkspaceView } from '../workspace.ts';
@@ -83,7 +84,9 @@ async function publishOnce(ws: WorkspaceView, client: RecordClient, choose: Fact
   const at = stored.now ?? ws.ports.now();
   const input = mergeInputOf(ws, { ...cache, facts: known, operator }, settings);
   const { edits, ignored } = mergeFacts(input);
-  const facts = withValues(withEdits(known, edits, input, at), choose(known), { by: operator, at });
+  const edited = withEdits(known, edits, input, at);
+  const withdrawals = factsOfChange(edited, changeOfEdits(known, edited, Object.keys(edits)), at);
+  const facts = withValues(edited, { ...choose(known), ...withdrawals }, { by: operator, at });
 
   const changed = await storeFacts(client, facts, stored);
   if (changed.some(isAccessKey)) ws.unsaved.hasAccessChange = true;
