@@ -22,6 +22,7 @@ export const SECTIONS = {
     Operations: 'docs/guides/operations.md',
     Monitoring: 'docs/guides/monitoring.md',
     Access: 'docs/guides/access.md',
+    'The store': 'docs/guides/store.md',
     CI: 'docs/guides/ci.md',
     'Upgrading belt': 'docs/guides/upgrading.md',
   },

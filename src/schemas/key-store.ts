@@ -16,6 +16,21 @@ export const Removal = v.object({
 });
 export type Removal = v.InferOutput<typeof Removal>;
 
+/** A certificate that the store has handed out. `name` is the one in the certificate, and the times are ms since 1970. */
+export const IssuedCertificate = v.object({
+  serial: v.string(),
+  name: v.string(),
+  role: v.picklist(['operator', 'reader']),
+  notBefore: v.number(),
+  notAfter: v.number(),
+  certificate: v.string(),
+});
+export type IssuedCertificate = v.InferOutput<typeof IssuedCertificate>;
+
+/** A reader with a certificate that the store does not list, because belt 0.9 or a store that is lost has issued it. */
+export const UnlistedReader = v.object({ name: v.string(), hasLeft: v.boolean() });
+export type UnlistedReader = v.InferOutput<typeof UnlistedReader>;
+
 export const STORE_HEADER = {
   revision: Count,
   /** Grows only when the keys or the members change. */
@@ -24,4 +39,13 @@ export const STORE_HEADER = {
   signer: v.string(),
   members: v.record(v.string(), v.object({ key: v.string(), role: v.picklist(['operator', 'reader']) })),
   removal: v.nullable(Removal),
+  issued: v.optional(v.array(IssuedCertificate), []),
+  unlisted: v.optional(v.array(UnlistedReader), []),
 } as const;
+
+/** The readers of a store whose list of certificates is not available. */
+export function unlistedAmong(members: Readonly<Record<string, { readonly role: string }>>): UnlistedReader[] {
+  return Object.entries(members).flatMap(([name, { role }]) =>
+    role === 'reader' ? { name: `reader.${name}`, hasLeft: false } : [],
+  );
+}

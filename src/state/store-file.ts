@@ -5,11 +5,11 @@ import * as v from 'valibot';
 import { BeltError, cmd } from '../errors.ts';
 import { replaceFileSync } from '../files/atomic-file.ts';
 import { refuseNewerJson } from '../files/format-version.ts';
-import { STORE_HEADER } from '../schemas/key-store.ts';
+import { STORE_HEADER, unlistedAmong } from '../schemas/key-store.ts';
 import type { ClusterFiles } from './cluster.ts';
 
 const StoreFile = v.object({
-  version: v.literal(1),
+  version: v.picklist([1, 2]),
   /** An `s3://` URL or an absolute path. */
   to: v.string(),
   ...STORE_HEADER,
@@ -23,14 +23,17 @@ export function readStoreFile({ storeCache: file }: ClusterFiles): StoreFile | n
   if (!existsSync(file)) return null;
 
   const text = readFileSync(file, 'utf8');
-  refuseNewerJson(text, 1, file);
+  refuseNewerJson(text, 2, file);
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), StoreFile), text);
-  if (parsed.success) return parsed.output;
+  if (parsed.success) {
+    const { output } = parsed;
+    return output.version === 1 ? { ...output, unlisted: unlistedAmong(output.members) } : output;
+  }
   throw new BeltError('state_damaged', `${file} is corrupt`, {
     hint: { commands: [cmd`rm ${file}`], text: 'The next command reads the store again.' },
   });
 }
 
 export function writeStoreFile({ storeCache: file }: ClusterFiles, content: Omit<StoreFile, 'version'>): void {
-  replaceFileSync(file, `${JSON.stringify(v.parse(StoreFile, { ...content, version: 1 }))}\n`);
+  replaceFileSync(file, `${JSON.stringify(v.parse(StoreFile, { ...content, version: 2 }))}\n`);
 }

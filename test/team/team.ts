@@ -8,6 +8,8 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { parse, stringify } from 'yaml';
 
 import { createDriver } from '../../drivers/local/driver.ts';
+import { SILENT } from '../../src/workspace/listener.ts';
+import { Workspace } from '../../src/workspace/workspace.ts';
 import { startStoreProxy } from '../fakes/unavailable-store.ts';
 import { BELT, MAIN } from '../program.ts';
 import { LOOPBACK_ONLY, SHARED_CACHE } from '../shared-cache.ts';
@@ -100,7 +102,13 @@ export async function startTeam({ topology = '3/1', workers = 1, usesBucket = tr
       if (result.code !== 0) throw new Error(`${who}: belt ${command} exited with ${result.code}: ${result.stderr}`);
       return result;
     }
-    return { folder, keys: path.join(folder, '.belt/shop'), pull, belt, done, shell, workflow };
+
+    /** For a test that calls belt's functions in this checkout. */
+    function workspace() {
+      const own = { ...env, HOME: path.join(folder, 'home'), BELT_IDENTITY: people[who]?.secret };
+      return new Workspace({ cwd: folder, env: own, now: Date.now, signal }, SILENT, {}, 'ls');
+    }
+    return { workspace, folder, keys: path.join(folder, '.belt/shop'), pull, belt, done, shell, workflow };
   }
 
   const driver = createDriver({ home: machines, ssh_port: 2222 });

@@ -22,7 +22,7 @@ import { renewOwnCertificate } from './renew-own.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { writeSecretFiles } from '../keys/secret-files.ts';
 import { noteKeyHolder, warnOfKeys } from './key-holders.ts';
-import { noteUnrecorded, recordPending } from './unrecorded.ts';
+import { noteUnrecorded, recordHandedOut } from './unrecorded.ts';
 import { TOKEN_PREFIX } from '../../planning/tokens/grant.ts';
 
 /** Another operator, whose certificate, key and root certificate are written to a directory. */
@@ -144,7 +144,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
     await ws.ask({ code: 'revoke_own', message, default: false });
   }
   return withSwarm(ws, ws.cluster(), async (swarm) => {
-    if (!ws.choice.dryRun) await recordPending(files, swarm);
+    if (!ws.choice.dryRun) await recordHandedOut(files, swarm, [which, `${READER}${which}`]);
     const operators = await listOperators(swarm);
     const holder = [which, `${READER}${which}`].find((one) => operators.some(({ name }) => name === one));
     const isName = holder !== undefined;
@@ -163,6 +163,7 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
 export async function revokeByName(ws: WorkspaceView, swarm: Swarm, names: readonly string[]): Promise<void> {
   const own = ownCertificate(ws.cluster().files).name;
   const others = names.filter((name) => name !== own);
+  await recordHandedOut(ws.cluster().files, swarm, others);
 
   // The store has the revocations too, so a backup destination that is down must not hold up the rotations.
   await revoke(ws, swarm, await listOperators(swarm), { names: others }).catch((error: unknown) => {

@@ -7,6 +7,7 @@ import { untilAborted, within } from '../../concurrency/clock.ts';
 import { failureIn } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
+import { readStoreFile } from '../../state/store-file.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readRoots } from '../../workspace/cluster-credentials.ts';
 import { SILENT } from '../../workspace/listener.ts';
@@ -30,7 +31,7 @@ export function noteUnrecorded(files: ClusterFiles, certificates: readonly strin
 }
 
 /** Rejects if a call fails. The certificates of a retired CA are dropped. */
-export async function recordPending(files: ClusterFiles, swarm: Swarm): Promise<void> {
+async function recordPending(files: ClusterFiles, swarm: Swarm): Promise<void> {
   const pending = readPending(files);
   const roots = readRoots(files);
   for (const certificate of pending.filter((one) => signedByOne(readPem(one), roots)))
@@ -40,6 +41,20 @@ export async function recordPending(files: ClusterFiles, swarm: Swarm): Promise<
     files,
     readPending(files).filter((one) => !pending.includes(one)),
   );
+}
+
+/**
+ * Records every certificate that this folder or the store has handed out under these names, so that they can be revoked.
+ * The folder that issued one may have been discarded before a manager could record it.
+ */
+export async function recordHandedOut(files: ClusterFiles, swarm: Swarm, names: readonly string[]): Promise<void> {
+  await recordPending(files, swarm);
+
+  const roots = readRoots(files);
+  for (const { name, serial, certificate } of readStoreFile(files)?.issued ?? []) {
+    const isNamed = names.includes(name) || names.includes(serial);
+    if (isNamed && signedByOne(readPem(certificate), roots)) await swarm.cluster('certs.record', { certificate });
+  }
 }
 
 /** Like {@link recordPending}, but gives up silently if the managers do not answer at once. */

@@ -3,16 +3,19 @@ import { existsSync } from 'node:fs';
 
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import {
+  changesFromAll,
   leavingOperators,
   type Members,
-  memberChanges,
   memberConflicts,
   membersOf,
   ROTATION,
 } from '../../planning/members/members.ts';
+import { type Removal, unlistedAmong } from '../../schemas/key-store.ts';
 import { clusterExists, clusterFiles, noSshKey } from '../../state/cluster.ts';
 import { readStoreFile, type StoreFile } from '../../state/store-file.ts';
+import type { Swarm } from '../../swarm/client/swarm.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
 import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
@@ -25,15 +28,14 @@ import type { ApplyInput, KindInput, KindPlan, ResourceChange } from '../declara
 import { resolveStore } from '../store/declared-store.ts';
 import { ensureMemberCertificate } from '../store/member-certificate.ts';
 import { leaveStore } from '../store/open-store.ts';
-import { changeStore, fillStore, isBehind, markMoved } from '../store/save-store.ts';
+import type { Revision } from '../store/revision.ts';
+import { changeStore, fillStore, isBehind, markMoved, type Team } from '../store/save-store.ts';
 import { ownMember, STORE_WAIT_MS, withStore } from '../store/store-client.ts';
-import { finishRemoval, removalFor } from './remove-members.ts';
+import { finishRemoval, removalFor, revokeLeavers as revokeListed } from './remove-members.ts';
 import { ownRecipient } from '../keys/own-identity.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { cachedDestination, openDestination, shareKey } from '../backup-store/destination.ts';
 import { foldersOfKeys } from '../backup-store/key-folders.ts';
-
-export { revokeLeavers } from './remove-members.ts';
 
 const cacheOf = (ws: Workspace): StoreFile | null => readStoreFile(clusterFiles(ws.home, ws.clusterName));
 
@@ -49,28 +51,58 @@ function wantedStore({ sections: { store = 'off', members = {} }, folder }: Kind
   return store === 'off' ? null : { entry: store, to: resolveStore(store, folder), members: membersOf(members) };
 }
 
-export function storeConflicts({ ws, sections }: Declared): Conflict[] {
-  const { store = 'off', members, backup } = sections;
-  if (store === 'off') return members === undefined ? [] : [['members', 'requires store']];
-  if (members === undefined) return [['store', 'requires members. Run belt cluster import to print your public key']];
+/** The members as this folder's store and the managers name them. Anyone on either list may have the keys. */
+function knownMembers(ws: Workspace): Members[] {
+  return [cacheOf(ws), sharedStore(ws)].flatMap((known) => (known === null ? [] : [known.members]));
+}
 
-  const wanted = membersOf(members);
-  const before = cacheOf(ws)?.members ?? {};
+/** Who stays when the store is given up: the operator who applies the file. */
+async function onlyOwn(ws: Workspace): Promise<Members> {
+  const own = await ownMember(ws, knownMembers(ws)[0] ?? {}).catch(failureIn);
+  return isBeltError(own) || own.role !== 'operator' ? {} : { [own.name]: { key: own.recipient, role: own.role } };
+}
+
+export async function storeConflicts({ ws, sections }: Declared): Promise<Conflict[]> {
+  const { store, members, backup } = sections;
+  const isOff = store === undefined || store === 'off';
+  if (isOff && members !== undefined) return [['members', 'requires store']];
+  if (!isOff && members === undefined)
+    return [['store', 'requires members. Run belt cluster import to print your public key']];
+  if (store === undefined) return [];
+
+  const wanted = members === undefined ? await onlyOwn(ws) : membersOf(members);
+  const before = knownMembers(ws)[0] ?? {};
   const recipients = typeof backup === 'object' ? (backup.recipients ?? []) : [];
   const stillReading = leavingOperators(before, wanted).filter((name) => recipients.includes(before[name]?.key ?? ''));
   return [
-    ...memberConflicts(wanted),
+    ...(isOff ? [] : memberConflicts(wanted)),
     ...stillReading.map((name): Conflict => ['backup.recipients', `still has the key of ${name}, who leaves`]),
   ];
 }
 
-/** Whether `apply` must write the store from this folder. An unreachable store is assumed to be intact. */
-async function requiresFilling(ws: Workspace, to: string): Promise<boolean> {
+interface Target {
+  /** Whether `apply` must write the store from this folder. */
+  readonly requiresFilling: boolean;
+  /** The newest revision of this cluster that the filling supersedes. */
+  readonly replaced: Revision | null;
+}
+
+/** An unreachable store is assumed to be as the folder knows it. */
+async function readTarget(ws: Workspace, to: string): Promise<Target> {
   const cached = cacheOf(ws);
-  if (cached?.to !== to) return true;
+  if (!clusterExists(ws.home, ws.clusterName)) return { requiresFilling: true, replaced: null };
 
   const head = await withStore(ws, to, STORE_WAIT_MS.optional, (store) => store.newest()).catch(failureIn);
-  return !isBeltError(head) && isBehind(head, cached);
+  if (isBeltError(head)) return { requiresFilling: cached?.to !== to, replaced: null };
+
+  const requiresFilling = cached?.to !== to || isBehind(head, cached);
+  const isSameCluster = head?.clusterId === ws.cluster().tag.clusterId;
+  return { requiresFilling, replaced: requiresFilling && isSameCluster ? head : null };
+}
+
+/** Every list whose members may have the keys. The folder of a restored cluster may only know those of its backup. */
+function membersBefore(ws: Workspace, replaced: Revision | null): Members[] {
+  return [...knownMembers(ws), ...(replaced?.isRemoved ? [replaced.members] : [])];
 }
 
 const changeOf = (name: string, summary: string): ResourceChange => ({
@@ -81,29 +113,40 @@ const changeOf = (name: string, summary: string): ResourceChange => ({
   summary,
 });
 
-export async function planStore(input: KindInput): Promise<KindPlan> {
+function memberLines(before: readonly Members[], after: Members): ResourceChange[] {
+  return changesFromAll(before, after).map(({ name, summary }) => changeOf(name, summary));
+}
+
+async function planChanges(input: KindInput): Promise<ResourceChange[]> {
   const { ws, sections } = input;
-  const cached = cacheOf(ws);
-  const wanted = wantedStore(input);
-  const changes: ResourceChange[] = [];
-
-  const current = cached?.to ?? sharedStore(ws)?.to;
+  const current = cacheOf(ws)?.to ?? sharedStore(ws)?.to;
   if (sections.store === 'off' && current !== undefined)
-    return { changes: [changeOf(current, `stop using the store ${current}, and keep the keys only in this folder`)] };
+    return [
+      changeOf(current, `stop using the store ${current}, and keep the keys only in this folder`),
+      ...memberLines(knownMembers(ws), await onlyOwn(ws)),
+    ];
 
-  if (wanted !== null) {
-    if (await requiresFilling(ws, wanted.to))
-      changes.push({ ...changeOf(wanted.entry, `store the cluster's keys in ${wanted.entry}`), change: 'create' });
-    for (const { name, summary } of memberChanges(cached?.members ?? {}, wanted.members))
-      changes.push(changeOf(name, summary));
-  }
+  const wanted = wantedStore(input);
+  if (wanted === null) return [];
 
+  const { requiresFilling, replaced } = await readTarget(ws, wanted.to);
+  const lines = memberLines(membersBefore(ws, replaced), wanted.members);
+  if (!requiresFilling) return lines;
+  return [{ ...changeOf(wanted.entry, `store the cluster's keys in ${wanted.entry}`), change: 'create' }, ...lines];
+}
+
+/** The former readers whose certificates belt cannot revoke. */
+const unrevocable = (ws: Workspace): string[] =>
+  (cacheOf(ws)?.unlisted ?? []).flatMap(({ name, hasLeft }) => (hasLeft ? name : []));
+
+export async function planStore(input: KindInput): Promise<KindPlan> {
+  const { ws } = input;
+  const changes = await planChanges(input);
   const onlyResumes = changes.length === 0;
-  const { names = [], certificates = [] } = cached?.removal ?? {};
-  if (names.length + certificates.length > 0) {
-    const who = (names.length > 0 ? names : certificates).join(', ');
-    changes.push(changeOf(who, `finish the removal of ${who}${names.length > 0 ? `: ${ROTATION}` : ''}`));
-  }
+
+  const { names = [], certificates = [] } = cacheOf(ws)?.removal ?? {};
+  const who = (names.length > 0 ? names : [...new Set([...certificates, ...unrevocable(ws)])]).join(', ');
+  if (who !== '') changes.push(changeOf(who, `finish the removal of ${who}${names.length > 0 ? `: ${ROTATION}` : ''}`));
   return { changes, onlyResumes };
 }
 
@@ -132,42 +175,110 @@ async function requireOperator(ws: Workspace, lists: readonly Members[]): Promis
   }
 }
 
+/** The other members are removed through the store, so that a rerun in any folder can finish their removal. */
+async function checkGivingUp(ws: Workspace): Promise<void> {
+  const cached = cacheOf(ws);
+  if (cached !== null) return requireOperator(ws, [cached.members]);
+
+  const shared = sharedStore(ws);
+  if (shared === null || changesFromAll([shared.members], await onlyOwn(ws)).length === 0) return;
+  throw new BeltError('refused', `This folder has not opened the store ${shared.to}, so it cannot remove its members`, {
+    hint: 'As an operator, run belt ls here with the previous cluster file. Then apply this one.',
+  });
+}
+
 export async function checkStore(input: ApplyInput): Promise<void> {
-  const { ws, changes } = input;
+  const { ws, sections, changes } = input;
   const wanted = wantedStore(input);
+  if (changes.own && sections.store === 'off') return checkGivingUp(ws);
   if (!changes.own || wanted === null) return;
 
   const before = cacheOf(ws)?.members;
   await requireOperator(ws, before === undefined ? [wanted.members] : [before, wanted.members]);
   await withStore(ws, wanted.to, STORE_WAIT_MS.required, (store) => store.newest());
-  if (await requiresFilling(ws, wanted.to)) await requireAllKeys(ws);
+  if ((await readTarget(ws, wanted.to)).requiresFilling) await requireAllKeys(ws);
 }
 
-/** Runs before the first machine is ordered, so that no key is used before the store has it. */
-export async function applyStore(input: ApplyInput): Promise<void> {
-  const { ws, sections, changes } = input;
-  const wanted = wantedStore(input);
+/** What the store must say once it has these members. */
+async function teamOf(ws: Workspace, members: Members, replaced: Revision | null): Promise<Team> {
+  const cached = cacheOf(ws);
+  const stores = [cached, replaced].filter((one) => one !== null);
+
+  let removal: Removal | null = cached?.removal ?? null;
+  for (const before of membersBefore(ws, replaced))
+    removal = await removalFor(ws, { before, after: members, pending: removal });
+
+  const withoutList = stores.length === 0 ? unlistedAmong(sharedStore(ws)?.members ?? {}) : [];
+  return {
+    members,
+    removal,
+    issued: stores.flatMap(({ issued }) => issued),
+    unlisted: [...stores.flatMap(({ unlisted }) => unlisted), ...withoutList],
+  };
+}
+
+async function storeMembers(ws: Workspace, { to, entry, members }: WantedStore): Promise<void> {
   const former = cacheOf(ws);
-  if (changes.own && sections.store === 'off') {
-    if (former !== null) await markMoved(ws, former, 'off');
-    leaveStore(ws);
-    noteFacts(ws, { [STORE_FACT]: null });
-  }
-  if (!changes.own || wanted === null) return;
+  const { requiresFilling, replaced } = await readTarget(ws, to);
+  const team = await teamOf(ws, members, replaced);
 
-  const { to, entry, members } = wanted;
-  const { members: before = {}, removal: pending = null } = former ?? {};
-  const removal = await removalFor(ws, { before, after: members, pending });
-
-  if (await requiresFilling(ws, to)) await fillStore(ws, to, { members, removal });
-  else if (memberChanges(before, members).length > 0) {
-    const resigns = leavingOperators(before, members).length > 0;
-    await changeStore(ws, { members, removal, resigns }, STORE_WAIT_MS.required);
+  if (requiresFilling) await fillStore(ws, to, team);
+  else if (changesFromAll(knownMembers(ws), members).length > 0) {
+    const resigns = knownMembers(ws).some((before) => leavingOperators(before, members).length > 0);
+    await changeStore(ws, { members, removal: team.removal, resigns }, STORE_WAIT_MS.required);
   }
 
   if (former !== null && former.to !== to) await markMoved(ws, former, entry);
   noteFacts(ws, { [STORE_FACT]: { to: entry, members } });
   await ensureMemberCertificate(ws, (await ownMember(ws, members)).name);
+}
+
+/** Runs before the first machine is ordered, so that no key is used before the store has it. */
+export async function applyStore(input: ApplyInput): Promise<void> {
+  const { ws, sections, changes } = input;
+  if (!changes.own) return;
+
+  const wanted = wantedStore(input);
+  if (wanted !== null) return storeMembers(ws, wanted);
+
+  const cached = cacheOf(ws);
+  if (sections.store === 'off' && cached !== null)
+    await storeMembers(ws, { to: cached.to, entry: sharedStore(ws)?.to ?? cached.to, members: await onlyOwn(ws) });
+}
+
+/** Revokes the former members' certificates. One that the store does not list must be known to the managers. */
+export async function revokeLeavers(ws: Workspace, swarm: Swarm): Promise<void> {
+  const { issued = [], removal = null } = cacheOf(ws) ?? {};
+  const unlisted = unrevocable(ws).filter((name) => removal?.certificates.includes(name));
+
+  if (unlisted.length > 0) {
+    const { certificates } = await swarm.cluster('certs.list', {});
+    const others = certificates.filter(
+      ({ serial, caDropped }) => !caDropped && !issued.some((one) => one.serial === serial),
+    );
+    const recorded = unlisted.filter((name) => others.some((one) => one.name === name));
+    if (recorded.length > 0) await changeStore(ws, { recorded }, STORE_WAIT_MS.required);
+  }
+  await revokeListed(ws, swarm);
+}
+
+function requireRevoked(ws: Workspace): void {
+  const names = unrevocable(ws).join(', ');
+  if (names === '') return;
+
+  throw new BeltError('partly', `The certificate of ${names} still works, because its serial was never recorded`, {
+    hint: { commands: [cmd`belt certs rotate`], text: 'A new CA ends that access. Then rerun the command.' },
+  });
+}
+
+/** Closes the store, once no other member's key opens the cluster. */
+async function giveUpStore(ws: Workspace): Promise<void> {
+  await changeStore(ws, { movedTo: 'off' }, STORE_WAIT_MS.required);
+  leaveStore(ws);
+
+  noteFacts(ws, { [STORE_FACT]: null });
+  const failure = await confirmFacts(ws);
+  if (failure !== null) throw failure;
 }
 
 /** Lets each operator's own key open the backups, for a recovery without the store. The next backup repeats this. */
@@ -176,8 +287,10 @@ async function shareBackupKeys(ws: Workspace): Promise<void> {
   for (const folder of await foldersOfKeys(ws, destination, {})) await shareKey(ws, folder, []);
 }
 
-export async function finishStore({ ws, changes }: ApplyInput): Promise<void> {
+export async function finishStore({ ws, sections, changes }: ApplyInput): Promise<void> {
   await finishRemoval(ws);
+  requireRevoked(ws);
+  if (changes.own && sections.store === 'off') return giveUpStore(ws);
   if (!changes.own || !hasStore(ws) || !existsSync(ws.cluster().files.backupKey)) return;
 
   const failure = await shareBackupKeys(ws).catch(failureIn);

@@ -21,7 +21,7 @@ import * as v from 'valibot';
 import { BeltError } from '../../errors.ts';
 import { refuseNewerJson } from '../../files/format-version.ts';
 import { allKeys } from '../../planning/members/members.ts';
-import { STORE_HEADER } from '../../schemas/key-store.ts';
+import { STORE_HEADER, unlistedAmong } from '../../schemas/key-store.ts';
 
 const Encrypted = v.pipe(v.string(), v.base64());
 
@@ -46,7 +46,7 @@ const Revision = v.object({
 });
 export type Revision = Readonly<v.InferOutput<typeof Revision>>;
 
-const Signed = v.object({ version: v.literal(1), content: v.unknown(), signature: Encrypted });
+const Signed = v.object({ version: v.picklist([1, 2]), content: v.unknown(), signature: Encrypted });
 
 /** A member's own age key. */
 export interface MemberKey {
@@ -61,7 +61,7 @@ export const signerOf = (signingKey: string): string => createPublicKey(signingK
 
 export function encodeRevision(content: Revision, signingKey: string): Buffer {
   const signature = sign(null, Buffer.from(JSON.stringify(content)), signingKey).toString('base64');
-  return Buffer.from(`${JSON.stringify({ version: 1, content, signature })}\n`);
+  return Buffer.from(`${JSON.stringify({ version: 2, content, signature })}\n`);
 }
 
 function isSigned({ content, signature }: v.InferOutput<typeof Signed>, signer: string): boolean {
@@ -73,7 +73,7 @@ function isSigned({ content, signature }: v.InferOutput<typeof Signed>, signer: 
 
 /** Checks the signature, but not whose it is. Throws `state_damaged` and `state_newer`. */
 export function decodeRevision(text: string, file: string, expected: Pick<Revision, 'cluster' | 'revision'>): Revision {
-  refuseNewerJson(text, 1, file);
+  refuseNewerJson(text, 2, file);
   const damaged = (why: string): BeltError =>
     new BeltError('state_damaged', `${file} ${why}`, {
       hint: 'Find out who can write to the store. Then delete that file, so that belt uses the revision before it.',
@@ -87,7 +87,9 @@ export function decodeRevision(text: string, file: string, expected: Pick<Revisi
   const { cluster, revision } = parsed.output;
   if (cluster !== expected.cluster || revision !== expected.revision)
     throw damaged(`is a copy of revision ${revision} of cluster ${cluster}`);
-  return parsed.output;
+
+  if (signed.output.version === 2) return parsed.output;
+  return { ...parsed.output, unlisted: unlistedAmong(parsed.output.members) };
 }
 
 const coordinate = (ageKey: string): string =>

@@ -26,6 +26,7 @@ import {
   mergeLocations,
   storedPart,
 } from './location.ts';
+import { describeIssued, rootsIn, stillValid, withLeavers } from './issued.ts';
 import { newSigningKey, type Revision, signerOf, withVoucher } from './revision.ts';
 import {
   decryptPart,
@@ -57,12 +58,14 @@ export interface StoreChange {
   readonly resigns?: boolean;
   /** The names of certificates that were revoked. A reader who is still a member gets a new one. */
   readonly revoked?: readonly string[];
+  /** The names of unlisted readers whose certificates the managers have recorded. */
+  readonly recorded?: readonly string[];
   readonly isRemoved?: boolean;
   readonly movedTo?: string;
 }
 
-const changesKeys = ({ keys, members, removal }: StoreChange): boolean =>
-  keys !== undefined || members !== undefined || removal !== undefined;
+const changesKeys = ({ keys, members, removal, recorded }: StoreChange): boolean =>
+  [keys, members, removal, recorded].some((part) => part !== undefined);
 
 /** A pipeline's reader must work however long no operator runs a command, so the certificate lasts as long as its CA. */
 function issueReader(ws: WorkspaceView, keys: Bundle, name: string): Bundle {
@@ -138,18 +141,24 @@ export const movedError = (from: string, to: string): BeltError =>
     },
   );
 
-/** The newest revision, if this folder may build on it. */
-async function readBase(store: StoreClient, cached: StoreFile, change: StoreChange): Promise<Revision> {
+const changedMeanwhile = ({ to }: StoreFile): BeltError =>
+  new BeltError('refused', `Another member has changed the keys in ${to} since this command began`, {
+    hint: { rerun: true },
+  });
+
+/** The newest revision of the folder's own store. Throws unless that is open, and has the signing key that the folder trusts. */
+export async function readNewestOf(store: StoreClient, cached: StoreFile): Promise<Revision> {
   const head = await store.newest();
   if (head === null || isBehind(head, cached)) throw rolledBack(cached);
-
   if (head.movedTo !== null) throw movedError(cached.to, head.movedTo);
+  if (head.signer !== cached.signer || head.isRemoved) throw changedMeanwhile(cached);
+  return head;
+}
 
-  const hasOtherKeys = head.signer !== cached.signer || (changesKeys(change) && head.keyRevision > cached.keyRevision);
-  if (hasOtherKeys || head.isRemoved)
-    throw new BeltError('refused', `Another member has changed the keys in ${cached.to} since this command began`, {
-      hint: { rerun: true },
-    });
+/** The newest revision, if this folder may build on it. */
+async function readBase(store: StoreClient, cached: StoreFile, change: StoreChange): Promise<Revision> {
+  const head = await readNewestOf(store, cached);
+  if (changesKeys(change) && head.keyRevision > cached.keyRevision) throw changedMeanwhile(cached);
   return head;
 }
 
@@ -195,6 +204,10 @@ async function tryAppending(
   const readers = before.get('ca.crt') === keys.get('ca.crt') ? keptReaders(head, change) : {};
   const { parts, certificates } = await encryptDraft(ws, { members, keys, location, readers });
 
+  const unrevoked = head.issued.filter(({ name }) => !change.revoked?.includes(name));
+  const unrecorded = head.unlisted.filter(({ name }) => !change.recorded?.includes(name));
+  const hasDroppedRoot = rootsIn(before).some((root) => !rootsIn(keys).includes(root));
+
   const signingKey = keys.get(SIGNING_KEY) ?? '';
   const header = {
     revision: head.revision + 1,
@@ -202,6 +215,8 @@ async function tryAppending(
     signer: signerOf(signingKey),
     members,
     removal,
+    issued: stillValid([...unrevoked, ...certificates.map(describeIssued)], keys, ws.ports.now()),
+    unlisted: hasDroppedRoot ? [] : withLeavers(unrecorded, removal?.certificates),
   };
   const next = { ...head, ...header, ...parts, isRemoved, movedTo, vouchers: change.resigns ? {} : head.vouchers };
   if (!(await store.append({ ...next, vouchers: withVoucher(next, member) }, signingKey))) return false;
@@ -279,8 +294,10 @@ export async function markMoved(ws: WorkspaceView, former: StoreFile, movedTo: s
   if (failure !== undefined) ws.tell('store_problem', `Failed to mark the former store as unused: ${failure.message}`);
 }
 
+export type Team = Pick<Revision, 'members' | 'removal' | 'issued' | 'unlisted'>;
+
 /** Writes the folder's keys into a store that is empty, has lost revisions, or only has a removed cluster. */
-export function fillStore(ws: WorkspaceView, to: string, team: Pick<Revision, 'members' | 'removal'>): Promise<void> {
+export function fillStore(ws: WorkspaceView, to: string, team: Team): Promise<void> {
   const { members, removal } = team;
   const fill = async (store: StoreClient): Promise<void> => {
     const { files, tag } = ws.cluster();
@@ -308,6 +325,8 @@ export function fillStore(ws: WorkspaceView, to: string, team: Pick<Revision, 'm
       signer: signerOf(signingKey),
       members,
       removal,
+      issued: stillValid([...team.issued, ...certificates.map(describeIssued)], keys, ws.ports.now()),
+      unlisted: withLeavers(team.unlisted, removal?.certificates),
     };
     const first = { ...tag, ...header, ...parts, isRemoved: false, movedTo: null, vouchers: {} };
     if (!(await store.append({ ...first, vouchers: withVoucher(first, member) }, signingKey))) throw isTaken();

@@ -68,12 +68,16 @@ export function leavingOperators(before: Members, after: Members): string[] {
   );
 }
 
+/** A member may be named like a property of every object, such as `toString`. */
+const memberNamed = (members: Members, name: string): Member | undefined =>
+  Object.hasOwn(members, name) ? members[name] : undefined;
+
 const isSame = (a: Member | undefined, b: Member | undefined): boolean => a?.key === b?.key && a?.role === b?.role;
 
 /** The names of the certificates that were issued for an entry that has changed or is gone. */
 export function endedCertificates(before: Members, after: Members): string[] {
   return Object.entries(before).flatMap(([name, member]) =>
-    isSame(member, after[name]) ? [] : certificateName(name, member),
+    isSame(member, memberNamed(after, name)) ? [] : certificateName(name, member),
   );
 }
 
@@ -89,8 +93,8 @@ export function memberChanges(before: Members, after: Members): MemberChange[] {
   const leaving = leavingOperators(before, after);
 
   return Object.keys({ ...before, ...after }).flatMap((name) => {
-    const was = before[name];
-    const is = after[name];
+    const was = memberNamed(before, name);
+    const is = memberNamed(after, name);
     if (isSame(was, is)) return [];
 
     const effect = leaving.includes(name) ? `, and ${ROTATION}` : '';
@@ -98,6 +102,15 @@ export function memberChanges(before: Members, after: Members): MemberChange[] {
     const verb = was === undefined ? 'add' : 'change';
     return { name, summary: `${verb} member ${name} (${is.role}, ${is.key})${effect}` };
   });
+}
+
+/** The changes from the first list, and the departures from the others, which a different route has recorded. */
+export function changesFromAll([first = {}, ...others]: readonly Members[], after: Members): MemberChange[] {
+  const departures = others.flatMap((before) =>
+    memberChanges(before, after).filter(({ name }) => memberNamed(before, name) !== undefined),
+  );
+  const changes = [...memberChanges(first, after), ...departures];
+  return [...new Map(changes.map((change) => [change.summary, change])).values()];
 }
 
 /** What is wrong with a list of members, by the path of its key. */
