@@ -75,6 +75,8 @@ export type {
   InvitationRequest,
   IssuedInvitation,
 } from './library/servers.ts';
+export { listAccess } from './library/access.ts';
+export type { AccessHolder, AccessList, UnknownAccess } from './library/access.ts';
 export { issueToken, listTokens, revokeToken } from './library/tokens.ts';
 export type { DeployToken, IssueTokenRequest } from './library/tokens.ts';
 export { moveVolume, previewVolumeMove } from './library/volumes.ts';

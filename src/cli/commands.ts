@@ -15,6 +15,7 @@ const controller = verbsOf(() => import('./commands/controller.ts'));
 const share = verbsOf(() => import('./commands/cluster-share.ts'));
 const driver = verbsOf(() => import('./commands/driver.ts'));
 const group = verbsOf(() => import('./commands/group.ts'));
+const access = verbsOf(() => import('./commands/access.ts'));
 const network = verbsOf(() => import('./commands/network.ts'));
 const proxy = verbsOf(() => import('./commands/proxy.ts'));
 const logStore = verbsOf(() => import('./commands/log-store.ts'));
@@ -143,7 +144,10 @@ export const COMMAND_GROUPS: readonly CommandGroup<Command>[] = [
     'context  Create a Docker context for the cluster': () => import('./commands/context.ts'),
     'env [NAME]  Print variables that point docker at a machine': () => import('./commands/env.ts'),
   }),
-  commandGroup('Certificates', {
+  commandGroup('Access', {
+    'access  List who can get into the cluster': access('list'),
+    'access lock-out [NAME]  Lock out a stolen computer by replacing every key': access('lockOutComputer'),
+    'access finish  Finish ending the access that was taken away': access('finish'),
     'certs ls  List certificates and their expiry dates': () => import('./commands/certs-ls.ts'),
     'certs renew RANGE…  Renew agent certificates over SSH': () => import('./commands/certs-renew.ts'),
     'certs rotate  Replace the cluster CA without downtime': () => import('./commands/certs-rotate.ts'),

@@ -3,16 +3,15 @@ import * as v from 'valibot';
 
 const Count = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
 
-/** A removal that has not finished. Each list has the IDs of keys that the former members know. */
+/** A removal that has not finished. */
 export const Removal = v.object({
   names: v.array(v.string()),
   /** The members' age public keys. */
   keys: v.array(v.string()),
   /** The names of the certificates to revoke. */
   certificates: v.array(v.string()),
-  backup: v.array(v.string()),
-  ssh: v.array(v.string()),
-  ca: v.array(v.string()),
+  /** Whether the cluster's facts list the keys that they know as retired. */
+  isRetired: v.optional(v.boolean(), false),
 });
 export type Removal = v.InferOutput<typeof Removal>;
 

@@ -277,6 +277,8 @@ export const CertificateRow = v.object({
   /** Operator or machine name, or the node's; null where only the serial was ever known. */
   name: v.nullable(shortText),
   nodeId: v.nullable(Id),
+  /** When the managers recorded it. Agents of belt 0.9 and earlier omit it. */
+  issuedAt: v.optional(time),
   notAfter: time,
   revokedAt: v.nullable(time),
   /** The CA that signed it has been replaced: no node believes it any more. */

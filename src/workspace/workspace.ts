@@ -38,7 +38,7 @@ import { type RegionList, withRecordedRegions } from '../provision/searched-regi
 import type { SpotPrices } from '../provision/sizes.ts';
 import type { Snapshots } from '../provision/snapshots.ts';
 import type { Report } from '../machines/progress.ts';
-import type { KeyStore } from './key-store-port.ts';
+import type { KeyChanges, KeyStore } from './key-store-port.ts';
 import { noCluster } from './no-cluster.ts';
 import type { SharedLock } from '../state/shared-lock.ts';
 import type { Inventory } from './inventory/needs.ts';
@@ -189,6 +189,8 @@ export interface Choice {
   readonly authorize?: ((machine: Machine) => Promise<boolean>) | undefined;
   /** The UIDs of the machines whose hosts a confirmed plan has named as recreated. */
   readonly recreated?: ReadonlySet<string> | undefined;
+  /** Saves new keys outside the folder before anything uses them. Set during the rotations of a restore. */
+  readonly saveKeys?: ((changes: KeyChanges) => Promise<void>) | undefined;
   /** Shares the changes so far with other operators. Set while the lease is held. */
   readonly share?: ((only?: 'machines') => Promise<void>) | undefined;
   /** The words after `belt` as they were typed, for messages that put one right; none in a program. */

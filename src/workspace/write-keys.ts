@@ -40,6 +40,7 @@ export async function storeKeys(ws: WorkspaceView, changes: KeyChanges): Promise
 /** Changes the files in the given order, after the store. */
 export async function writeKeys(ws: WorkspaceView, changes: KeyChanges): Promise<void> {
   await storeKeys(ws, changes);
+  await ws.choice.saveKeys?.(changes);
 
   for (const [file, text] of Object.entries(changes)) {
     if (text === null) rmSync(file, { force: true });

@@ -1,7 +1,7 @@
 /**
  * `belt certs rotate`: another CA in place of the present one, while the swarm goes on. Safe to repeat at any point.
  */
-import { replaceAuthority } from '../../operations/members/replace-authority.ts';
+import { replaceAuthority } from '../../operations/access/replace-authority.ts';
 import { parseDuration } from '../../workspace/duration.ts';
 import { hasStore } from '../../workspace/write-keys.ts';
 import { defineCommand } from '../command.ts';
@@ -13,16 +13,9 @@ export const command = defineCommand({
   async run(ctx, args) {
     const { status, left } = await replaceAuthority(ctx, parseDuration(args.timeout, 'timeout'));
     ctx.ui.report(status, (ui) => {
-      if (left === null)
-        ui.text(
-          'Replaced the CA and the join tokens. Machines outside the swarm get new certificates at their next bootstrap.',
-        );
+      if (left === null) ui.text('Replaced the CA and the join tokens');
     });
     if (left !== null) throw left;
-    const others = hasStore(ctx) ? '' : 'Other operators need a new belt cluster export. ';
-    ctx.ui.warn(
-      `${others}Earlier backups contain the retired CA, and state files of belt 0.8 or earlier are no longer accepted. Without a schedule, take a new backup now: belt backup create`,
-      'old_backup',
-    );
+    if (!hasStore(ctx)) ctx.ui.note('Other operators need a new belt cluster export.');
   },
 });

@@ -3,6 +3,7 @@
  * of `--host RANGE`. What lacks an engine is bootstrapped first; a `swarm join` without a token and a `swarm init`
  * without an address are completed, and said; a swarm made or joined by hand is made known to the agents.
  */
+import { noticeDockerKeys } from '../../operations/access/notice-keys.ts';
 import { dockerMachines, hasActive } from '../../operations/docker/docker-machines.ts';
 import { dockerOnMany, dockerOnOne } from '../../operations/docker/docker-command.ts';
 import { localFileHint } from '../../operations/docker/local-files.ts';
@@ -29,7 +30,10 @@ export const command = defineCommand({
       return combinedExit(outcomes.map((outcome) => (outcome.ok ? exitCodeOf(outcome.value) : null)));
     }
     return exitOf(ctx, async () => {
+      const rotates = words.includes('swarm') && words.some((word) => word.startsWith('--rotate'));
+      if (rotates) await noticeDockerKeys(ctx);
       const status = await dockerOnOne(ctx, words, first, processStreams(), byMachine(ctx, names));
+      if (rotates) await noticeDockerKeys(ctx);
       const missed = exitCodeOf(status) === 0 ? null : localFileHint(words, first.name, ctx.ports.cwd);
       if (missed !== null) ctx.ui.note(missed);
       return status;

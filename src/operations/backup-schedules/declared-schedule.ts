@@ -12,6 +12,8 @@ import { withSwarm, hasSwarm } from '../../workspace/swarm-session.ts';
 import { readBackupState } from '../../swarm/backups/record.ts';
 import { storeAccess } from '../backup-store/store-access.ts';
 import { warnOfDuration } from '../../workspace/duration.ts';
+import { REPLACE_BACKUP_KEY } from '../backup-store/backup-facts.ts';
+import { leavingRecipients } from './recipients.ts';
 import { otherKeyError, readClusterKey } from './cluster-key.ts';
 
 /** What a cluster file changes, as one line of its plan. A file without the key keeps the schedule. */
@@ -30,7 +32,9 @@ export async function declaredScheduleChange(
 
   if (entry !== 'off') requireClearInterval(entry);
   if (entry !== 'off') warnOfDuration(ws, 'backup.every', entry.every);
-  return [{ key: 'backup', ...describeScheduleChange(schedule, entry) }];
+  const { was, becomes } = describeScheduleChange(schedule, entry);
+  const replacesKey = leavingRecipients(ws, schedule, entry).length > 0;
+  return [{ key: 'backup', was, becomes: replacesKey ? `${becomes}, and ${REPLACE_BACKUP_KEY}` : becomes }];
 }
 
 /** Waits only long enough to notice a store that the managers cannot reach, ms. */
@@ -48,7 +52,7 @@ export async function requireStoreAccess({ ws, sections: { backup }, changes }: 
 }
 
 export async function applyDeclaredSchedule({ ws, sections: { backup }, changes }: ApplyInput): Promise<void> {
-  if (changes.own && backup === 'off') await endBackupSchedule(ws);
+  if (changes.own && backup === 'off') await endBackupSchedule(ws, { isDeclared: true });
   if (changes.own && typeof backup === 'object') {
     const { first } = await setBackupSchedule(ws, { entry: backup, isDeclared: true, waitMs: APPLY_WAIT_MS });
     if (first === null)

@@ -17,11 +17,18 @@ import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { ensureController } from '../controller/ensure-controller.ts';
 import type { SecretChange } from '../controller/setup.ts';
-import type { WriterTarget } from '../backup-store/destination.ts';
+import type { OpenDestination, WriterTarget } from '../backup-store/destination.ts';
 import { rememberLocation, shareKey } from '../backup-store/destination.ts';
 import { testStore, isStoreUrl } from '../backup-store/store-access.ts';
 import { openForWriting, type WriteChoice } from './write-destination.ts';
-import { factsOfSchedule, KEY_FACT, sharedDestination, STORE_SECRET } from '../backup-store/backup-facts.ts';
+import {
+  BACKUP_KEY,
+  factsOfSchedule,
+  KEY_FACT,
+  REPLACE_BACKUP_KEY,
+  sharedDestination,
+  STORE_SECRET,
+} from '../backup-store/backup-facts.ts';
 import { readClusterKey } from './cluster-key.ts';
 import { leavePointer } from '../backup-store/moved-schedule.ts';
 import { keyIdOf } from '../../swarm/backups/keys.ts';
@@ -32,11 +39,16 @@ import { clearOldSchedules } from '../backup-store/old-schedule.ts';
 import { prepareRestic } from './prepare-restic.ts';
 import { inForce } from '../../config/settings.ts';
 import { warnOfDuration } from '../../workspace/duration.ts';
+import { doWork } from '../../workspace/withdrawals.ts';
+import { hasRetiredKey, leaveRetiredKey } from './new-key.ts';
+import { leavingRecipients, withdrawRecipients } from './recipients.ts';
 import { hasStore } from '../../workspace/write-keys.ts';
 
 export interface ScheduleOptions extends Pick<WriteChoice, 'identity' | 'key' | 'newKey'> {
   readonly entry: BackupEntry;
   readonly isDeclared?: boolean;
+  /** The operator has agreed to a plan that replaces the backup key. */
+  readonly isConfirmed?: boolean;
   /** How long to wait for the first backup, ms. It continues on the managers afterwards. */
   readonly waitMs: number;
 }
@@ -93,6 +105,12 @@ export function requireClearInterval({ every }: BackupEntry): void {
   });
 }
 
+function confirmNewKey(ws: Workspace, leaving: readonly string[]): Promise<void> {
+  const cause = leaving.length > 0 ? `${leaving.join(', ')} has a copy of the backup key` : 'The backup key is retired';
+  const message = `${cause}. Replace that key? You must then replace your saved copies of backup.key.`;
+  return ws.ask({ code: 'controller', message, default: false });
+}
+
 /** Tests the store, and asks before any key goes onto the managers. Throws `failed` if the first backup fails. */
 export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions): Promise<ScheduleResult> {
   const { entry: given } = options;
@@ -104,21 +122,34 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
   const cluster = requireCluster(ws);
   const recipients = await validateRecipients(given.recipients ?? []);
   if (!(await hasSwarm(ws))) throw noSwarm();
-  const steps = stepOn(
-    'update',
-    [ws.clusterName],
-    `have the controller on the managers back up ${describeSchedule(given)}`,
-  );
-  endDryRun(ws, steps);
-  const destination = await openForWriting(ws, { ...options, ...given, location: given.to }, { isSchedule: true });
-  const former = sharedDestination(ws);
-  const secret = storeSecret(destination, given.instance_role);
   const before = await withSwarm(ws, cluster, readBackupState);
+  const leaving = leavingRecipients(ws, before.schedule, given);
+  const replacesKey = !options.newKey && (leaving.length > 0 || hasRetiredKey(ws));
+  const steps = [
+    ...stepOn('rotate', replacesKey ? [ws.clusterName] : [], REPLACE_BACKUP_KEY),
+    ...stepOn('update', [ws.clusterName], `have the controller on the managers back up ${describeSchedule(given)}`),
+  ];
+  endDryRun(ws, steps);
+
+  const open = (): Promise<OpenDestination> =>
+    openForWriting(ws, { ...options, ...given, location: given.to }, { isSchedule: true });
+  let destination = await open();
+  const former = sharedDestination(ws);
+  let secret = storeSecret(destination, given.instance_role);
   await requireOwner(destination.store, before.generation || before.now);
   await testStore(destination.store);
+  if (replacesKey && !options.isDeclared) await confirmNewKey(ws, leaving);
   await propose(ws, steps);
+
+  if (leaving.length > 0 && !options.newKey) await withdrawRecipients(ws, leaving);
+  if (replacesKey) {
+    await leaveRetiredKey(ws, before.schedule?.entry.to ?? null);
+    destination = await open();
+    secret = storeSecret(destination, given.instance_role);
+  }
   await prepareRestic(ws, durationMs(given.every));
-  await ensureController(ws, { purpose: 'run scheduled backups', secrets: [secret] });
+  const confirmed = options.isConfirmed === true || (replacesKey && before.schedule !== null);
+  await ensureController(ws, { purpose: 'run scheduled backups', secrets: [secret], confirmed });
   await shareKey(ws, destination, recipients);
   const entry = entryFor(given, destination);
   const schedule = { entry, everyMs: durationMs(entry.every), declared: options.isDeclared ? given : null };
@@ -133,7 +164,7 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
   );
   rememberLocation(ws, destination);
   noteFacts(ws, { ...factsOfSchedule(schedule), [KEY_FACT]: { id: keyIdOf(destination.keys), scheduledTo: entry.to } });
-  await confirmFacts(ws);
+  await doWork(ws, [BACKUP_KEY], () => confirmFacts(ws));
   await leavePointer(ws, former && isStoreUrl(former.to) ? former : undefined, destination, options);
   if (recipients.length === 0 && !hasStore(ws))
     ws.tell('backup_note', `Keep a copy of ${destination.identities.file} elsewhere. A restore requires it.`);
@@ -171,15 +202,25 @@ function awaitFirst(ws: Workspace, since: number, forMs: number): Promise<string
 }
 
 /** Removes the schedule and the managers' key of the store. The backups and the controller stay. */
-export async function endBackupSchedule(ws: Workspace): Promise<void> {
+export async function endBackupSchedule(ws: Workspace, { isDeclared = false } = {}): Promise<void> {
   const cluster = requireCluster(ws);
-  await propose(ws, stepOn('update', [ws.clusterName], 'disable scheduled backups'));
+  const leaving = leavingRecipients(ws, (await withSwarm(ws, cluster, readBackupState)).schedule, 'off');
+  const steps = [
+    ...stepOn('rotate', leaving.length > 0 ? [ws.clusterName] : [], REPLACE_BACKUP_KEY),
+    ...stepOn('update', [ws.clusterName], 'disable scheduled backups'),
+  ];
+  endDryRun(ws, steps);
+  if (leaving.length > 0 && !isDeclared) await confirmNewKey(ws, leaving);
+  await propose(ws, steps);
+
   // Until now, the schedule may be the only record of the key and the destination.
   await readClusterKey(ws);
+  if (leaving.length > 0) await withdrawRecipients(ws, leaving);
   await withSwarm(ws, cluster, async (swarm) => {
     await updateBackupState(swarm, () => ({ schedule: null, problem: null, failures: 0 }));
     await clearOldSchedules(swarm);
   });
+  if (leaving.length > 0) await doWork(ws, [BACKUP_KEY], () => leaveRetiredKey(ws, null));
   if ('backup' in readFactsCache(ws).facts) noteFacts(ws, { backup: 'off' });
   await confirmFacts(ws);
   await ensureController(ws, {

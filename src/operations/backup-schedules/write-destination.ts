@@ -3,15 +3,17 @@ import { existsSync } from 'node:fs';
 import { once } from 'es-toolkit';
 
 import { BeltError, cmd } from '../../errors.ts';
+import { RECORD_WORK } from '../../planning/facts/withdrawals.ts';
 import { keyIdOf, writerKeysOf } from '../../swarm/backups/keys.ts';
 import { claimDestination, readOwner } from '../../swarm/backups/ownership.ts';
 import type { Identities } from '../../swarm/recovery/backup-keys.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
+import { recordAccess } from '../../workspace/withdrawals.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { identitiesFor } from '../backup-store/backup-files.ts';
-import { DESTINATION_FACT, KEY_FACT, learnBackupState, sharedKey } from '../backup-store/backup-facts.ts';
+import { BACKUP_KEY, DESTINATION_FACT, KEY_FACT, learnBackupState, sharedKey } from '../backup-store/backup-facts.ts';
 import { claimKey, clusterIdentity, otherKeyError, readClusterKey, warnOfOtherKey } from './cluster-key.ts';
 import {
   type DestinationChoice,
@@ -94,7 +96,11 @@ export async function openForWriting(
     noteFacts(ws, { [KEY_FACT]: { id: keyIdOf(destination.keys), scheduledTo: null } });
     await confirmFacts(ws);
   }
-  if (choice.newKey) return destination;
+  if (choice.newKey) {
+    const former = key.id === undefined || key.id === keyIdOf(destination.keys) ? [] : [key.id];
+    if (former.length > 0) await recordAccess(ws, { retired: { [BACKUP_KEY]: former }, due: [RECORD_WORK] });
+    return destination;
+  }
 
   const { file } = destination.identities;
   const identity = await clusterIdentity(key, destination.identities);

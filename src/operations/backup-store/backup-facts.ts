@@ -1,9 +1,10 @@
 /** The cluster's facts about its backups: the key's ID, the default destination and the schedule. */
 import * as v from 'valibot';
 
-import { failureIn } from '../../errors.ts';
+import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { STORE_SETTINGS } from '../../planning/backups/specification.ts';
 import { type Facts, type FactValues, withValues } from '../../planning/facts/fact.ts';
+import { retiredIn } from '../../planning/facts/withdrawals.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { type BackupState, readBackupState, type StoredSchedule } from '../../swarm/backups/record.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -15,6 +16,9 @@ import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { keyIdOf, type WriterKeys } from '../../swarm/backups/keys.ts';
 
 export const KEY_FACT = 'backup-key';
+/** The withdrawal of the backup key, and its line in a plan. */
+export const BACKUP_KEY = 'backup-key';
+export const REPLACE_BACKUP_KEY = 'replace the backup key (then replace your saved copies of backup.key)';
 export const DESTINATION_FACT = 'backup-destination';
 /** The name of the controller's secret that has the schedule's keys. */
 export const STORE_SECRET = 'backup-store';
@@ -32,6 +36,18 @@ export type SharedDestination = v.InferOutput<typeof SharedDestination>;
 export function sharedKey(facts: Facts): v.InferOutput<typeof SharedKey> | undefined {
   const value = facts[KEY_FACT]?.value;
   return v.is(SharedKey, value) ? value : undefined;
+}
+
+/** Throws `refused`, because a former holder could read the new backup. */
+export function refuseRetiredKey(ws: WorkspaceView, keys: WriterKeys): void {
+  if (!retiredIn(readFactsCache(ws).facts, BACKUP_KEY).includes(keyIdOf(keys))) return;
+  throw new BeltError(
+    'refused',
+    'Backups are paused, because their key is retired. Run belt access finish to replace it',
+    {
+      hint: cmd`belt access finish`,
+    },
+  );
 }
 
 export function sharedDestination(ws: WorkspaceView): SharedDestination | undefined {

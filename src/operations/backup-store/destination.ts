@@ -297,6 +297,9 @@ async function unwrapKeys(store: FileStore, given: Identities): Promise<string[]
   return keys;
 }
 
+/** Names a recipient's copy of the backup key. */
+export const recipientId = (recipient: string): string => computeHash('sha256', recipient).slice(0, 16);
+
 /**
  * Stores the backup key for each recipient, who can then open every backup in the destination. The operators of a store
  * count too, so that its loss does not take the backups with it.
@@ -309,7 +312,7 @@ export async function shareKey(
   const operators = operatorKeys(readStoreFile(ws.cluster().files)?.members ?? {});
   for (const recipient of new Set([...recipients, ...operators]))
     await store.put(
-      `keys/${computeHash('sha256', recipient).slice(0, 16)}.age`,
+      `keys/${recipientId(recipient)}.age`,
       await encrypt(Buffer.from(`${identities.keys.join('\n')}\n`), [recipient]),
     );
 }

@@ -7,10 +7,11 @@ import { failureIn, isBeltError } from '../../errors.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { REQUEST_CONCURRENCY } from '../../swarm/backups/catalog.ts';
 import { keyIdOf, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
+import { clusterFolderName, readOwner } from '../../swarm/backups/ownership.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { identitiesFor } from './backup-files.ts';
 import { type DestinationChoice, type OpenDestination, openDestination } from './destination.ts';
-import { filesAt } from './store-access.ts';
+import { filesAt, isStoreUrl, storeAccess } from './store-access.ts';
 
 const baseOf = (to: string): string => to.replace(/\/key-[0-9a-f]{16}$/, '');
 
@@ -64,4 +65,37 @@ export async function foldersOfKeys(
 
   const found = await gather([...own, baseOf(opened.to)], REQUEST_CONCURRENCY, open);
   return found.includes(opened) ? found : [...found, opened];
+}
+
+export interface KeyFolder {
+  readonly to: string;
+  readonly keyId: string;
+  readonly hasBackups: boolean;
+  /** Who has a copy of the folder's key. */
+  readonly recipients: readonly { readonly id: string; readonly storedAt: number }[];
+}
+
+/** Lists the cluster's folders of all keys in a destination. It requires no key. */
+export async function listKeyFolders(
+  ws: WorkspaceView,
+  { location = '', shared }: DestinationChoice,
+): Promise<KeyFolder[]> {
+  const base = baseOf(location);
+  const access = isStoreUrl(base) ? await storeAccess(ws, location, { shared }) : {};
+  const root = await filesAt(ws, base, access);
+  const cluster = clusterFolderName(ws.cluster().tag.clusterId);
+  // A bucket's policy may only allow the cluster's folder.
+  const listed = await root.list('').catch((error: unknown) => failureIn(error) && []);
+  const names = listed.flatMap(({ name }) => /^(key-[0-9a-f]{16})\/$/.exec(name)?.[1] ?? []);
+
+  return gather(
+    [...new Set([location, base, ...names.map((name) => `${base}/${name}`)])],
+    REQUEST_CONCURRENCY,
+    async (to) => {
+      const store = root.within(to === base ? cluster : `${to.slice(base.length + 1)}/${cluster}`);
+      const [owner, keys, catalog] = await Promise.all([readOwner(store), store.list('keys'), store.list('catalog')]);
+      const recipients = keys.map(({ name, storedAt }) => ({ id: name.replace(/\.age$/, ''), storedAt }));
+      return owner === undefined ? [] : [{ to, keyId: owner.keyId, hasBackups: catalog.length > 0, recipients }];
+    },
+  );
 }

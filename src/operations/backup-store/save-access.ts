@@ -1,28 +1,75 @@
-/** Writes revocations and access settings to the backup destination, so that a restore does not undo them. */
+/** Writes the withdrawn access to the backup destinations, so that a restore does not undo it. */
 import { existsSync } from 'node:fs';
 
 import { within } from '../../concurrency/clock.ts';
-import { asBeltError, BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { asBeltError, BeltError, cmd, failureIn } from '../../errors.ts';
 import type { Revoked } from '../../schemas/revoked.ts';
+import { readStoreFile } from '../../state/store-file.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
 import { storeAccessFacts, storeRevocations } from '../../swarm/backups/withdrawn-access.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { sharedDestination } from './backup-facts.ts';
-import { cachedDestination, openDestination, ownDirectory, unapprovedDirectory, usedLocations } from './destination.ts';
+import { sharedDestination, sharedKey } from './backup-facts.ts';
+import {
+  cachedDestination,
+  type DestinationChoice,
+  openDestination,
+  ownDirectory,
+  unapprovedDirectory,
+  usedLocations,
+} from './destination.ts';
+import { foldersOfKeys } from './key-folders.ts';
 import { isStoreUrl } from './store-access.ts';
 
 const EARLIER_MS = 15_000;
 
-type Write = (destination: Destination) => Promise<void>;
+/** Whether this folder knows of any backup of the cluster. */
+export const hasBackups = (ws: WorkspaceView): boolean =>
+  sharedKey(readFactsCache(ws).facts) !== undefined ||
+  sharedDestination(ws) !== undefined ||
+  usedLocations(ws).length > 0 ||
+  existsSync(ownDirectory(ws));
+
+/** The record of a retired CA covers all its certificates, and an operator who leaves a store retires the CA. */
+async function readRevocations(ws: WorkspaceView): Promise<Revoked[]> {
+  if (!(await hasSwarm(ws))) return [];
+
+  const { names: leaving = [] } = readStoreFile(ws.cluster().files)?.removal ?? {};
+  const { certificates } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('certs.list', { revoked: true }));
+  return certificates
+    .filter(
+      ({ role, name, caDropped }) => (role ?? 'operator') === 'operator' && !caDropped && !leaving.includes(name ?? ''),
+    )
+    .map(({ serial, notAfter }) => [serial, Date.parse(notAfter)]);
+}
+
+type Revocations = readonly Revoked[] | undefined;
+
+/** Without `known`, it asks the managers for the revocations. */
+export async function writeWithdrawals(
+  ws: WorkspaceView,
+  destinations: readonly Destination[],
+  known?: Revocations,
+): Promise<void> {
+  for (const destination of destinations) await storeAccessFacts(destination, readFactsCache(ws).facts);
+
+  const revoked = known ?? (await readRevocations(ws));
+  if (revoked.length > 0) for (const destination of destinations) await storeRevocations(destination, revoked);
+}
+
+/** A restore with only a former key reads only that key's folder. */
+async function writeToAllKeys(ws: WorkspaceView, choice: DestinationChoice, known: Revocations): Promise<void> {
+  await writeWithdrawals(ws, await foldersOfKeys(ws, await openDestination(ws, choice), {}), known);
+}
 
 /** An earlier destination may be gone for good, so its failure does not fail the command. */
-async function saveToEarlier(ws: WorkspaceView, current: string | undefined, write: Write): Promise<void> {
+async function saveToEarlier(ws: WorkspaceView, current: string | undefined, known: Revocations): Promise<void> {
   for (const location of usedLocations(ws).filter((one) => one !== current)) {
     if (!isStoreUrl(location) && !existsSync(location)) continue;
 
     const bounded = ws.with({}, { signal: within(EARLIER_MS, ws.signal) });
-    const failure = await openDestination(bounded, { location }).then(write).catch(asBeltError);
+    const failure = await writeToAllKeys(bounded, { location }, known).catch(asBeltError);
     ws.signal.throwIfAborted();
     if (failure !== undefined && failure.reason !== 'not_found')
       ws.tell(
@@ -32,34 +79,24 @@ async function saveToEarlier(ws: WorkspaceView, current: string | undefined, wri
   }
 }
 
-/** Returns why the write failed, or null. A cluster that has no backups requires none. */
-async function save(ws: WorkspaceView, write: Write): Promise<BeltError | null> {
+/** A cluster that has no backups requires no record. */
+export async function saveWithdrawals(ws: WorkspaceView, known?: Revocations): Promise<void> {
+  ws.unsaved.hasAccessChange = false;
+  if (!hasBackups(ws)) return;
+
   const choice = cachedDestination(ws);
   const unapproved = unapprovedDirectory(ws);
-  await saveToEarlier(ws, unapproved ?? choice.location, write);
+  await saveToEarlier(ws, unapproved ?? choice.location, known);
   if (unapproved !== null)
-    return new BeltError(
-      'protected',
-      `This folder has not approved the backup directory ${unapproved} with belt cluster config --trust`,
-    );
+    throw new BeltError('protected', `This folder has not approved the backup directory ${unapproved}`, {
+      hint: cmd`belt cluster config --trust`,
+    });
 
-  const isDefault = choice.location === ownDirectory(ws);
-  if (isDefault && sharedDestination(ws) === undefined && !existsSync(ownDirectory(ws))) return null;
-
-  const failure = await openDestination(ws, choice).then(write).catch(failureIn);
-  if (!isBeltError(failure)) return null;
-  return isDefault && failure.reason === 'not_found' && sharedDestination(ws) === undefined ? null : failure;
-}
-
-export const saveRevocations = (ws: WorkspaceView, revoked: readonly Revoked[]): Promise<BeltError | null> =>
-  save(ws, (destination) => storeRevocations(destination, revoked));
-
-/** Only warns, because the change is in effect, and may be what lets an operator reach a cluster in an outage. */
-export async function saveAccessSettings(ws: WorkspaceView): Promise<void> {
-  const failure = await save(ws, (destination) => storeAccessFacts(destination, readFactsCache(ws).facts));
-  if (failure !== null)
-    ws.tell(
-      'old_backup',
-      `Failed to store the access settings with the backups: ${failure.message}. Until the next backup, a restore in another directory would undo this change.`,
-    );
+  const failure = await writeToAllKeys(ws, choice, known).catch(failureIn);
+  const isEmpty = failure?.reason === 'not_found' && choice.location === ownDirectory(ws);
+  if (failure === undefined || (isEmpty && sharedDestination(ws) === undefined)) return;
+  throw new BeltError(failure.code, `Failed to update ${choice.location}: ${failure.message}`, {
+    cause: failure,
+    hint: failure.hint,
+  });
 }

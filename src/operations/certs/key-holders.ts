@@ -9,7 +9,7 @@ import { sharedStore } from '../../workspace/write-keys.ts';
 /** Maps each operator whom another one has issued a certificate to whether they got the keys too. */
 const HOLDERS_FACT = 'key-holders';
 
-const holdersIn = (ws: WorkspaceView): Readonly<Record<string, boolean>> =>
+export const holdersIn = (ws: WorkspaceView): Readonly<Record<string, boolean>> =>
   (readFactsCache(ws).facts[HOLDERS_FACT]?.value ?? {}) as Record<string, boolean>;
 
 export async function noteKeyHolder(
@@ -42,6 +42,6 @@ export function warnOfKeys(ws: WorkspaceView, name: string): void {
   if (hasKeys === false || name === '' || /^(reader|token|controller)\./.test(name)) return;
   ws.tell(
     'keys_not_revoked',
-    `This is not enough: ${name} ${hasKeys ? 'has' : 'may have'} the CA, SSH and backup keys, and can issue a new certificate. Replace the backup key first, with --new-key of belt backup schedule or belt backup create. Then run belt ssh-key rotate and belt certs rotate.`,
+    `This is not enough: ${name} ${hasKeys ? 'has' : 'may have'} the CA, SSH and backup keys, and can issue a new certificate. To replace those keys, run: belt access lock-out`,
   );
 }

@@ -6,9 +6,10 @@ import { readPem, signKey } from '../../certs/authority.ts';
 import { newKey } from '../../certs/csr.ts';
 import { factsOf } from '../../certs/identity.ts';
 import { CERTIFIED_NAME } from '../../certs/profiles.ts';
-import { BeltError, isBeltError, cmd } from '../../errors.ts';
+import { BeltError, failureIn, isBeltError, cmd } from '../../errors.ts';
 import { requireOwnFolder } from '../../files/own-folder.ts';
-import { compressNames } from '../../range/compress.ts';
+import { RECORD_WORK, REVOCATIONS } from '../../planning/facts/withdrawals.ts';
+import type { Revoked } from '../../schemas/revoked.ts';
 import type { SwarmAccess } from '../../swarm/client/access.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import { ownCertificate } from '../../workspace/cluster-credentials.ts';
@@ -21,6 +22,8 @@ import { requireCorrectClock } from '../../swarm/client/clocks.ts';
 import { renewOwnCertificate } from './renew-own.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { writeSecretFiles } from '../keys/secret-files.ts';
+import { doWork, recordAccess } from '../../workspace/withdrawals.ts';
+import { spreadRevocations } from './spread-revocations.ts';
 import { noteKeyHolder, warnOfKeys } from './key-holders.ts';
 import { noteUnrecorded, recordHandedOut } from './unrecorded.ts';
 import { TOKEN_PREFIX } from '../../planning/tokens/grant.ts';
@@ -153,23 +156,28 @@ export async function revokeOperator(ws: WorkspaceView, which: string): Promise<
     await confirmFacts(ws, { readOnly: true });
     await propose(ws, stepOn('update', [holder ?? which], 'revoke the certificate'));
     const name = holder ?? operators.find(({ serial }) => serial === which)?.name;
+    const isOwn = own !== null && (holder === own.name || which === own.serial);
+    if (!isOwn) await recordAccess(ws, { due: [RECORD_WORK, REVOCATIONS] });
     const serials = await revoke(ws, swarm, operators, holder === undefined ? { serial: which } : { names: [holder] });
     warnOfKeys(ws, name ?? '');
+    if (isOwn)
+      await saveOwnRevocation(
+        ws,
+        operators.filter(({ serial }) => serials.includes(serial)),
+      );
+    else await doWork(ws, [REVOCATIONS], () => spreadRevocations(swarm));
     return serials;
   });
 }
 
-/** Revokes the certificates of a store's former members. A name without a certificate is no error. */
+/** Revokes the certificates of former members, and leaves the work of spreading that. An unknown name is no error. */
 export async function revokeByName(ws: WorkspaceView, swarm: Swarm, names: readonly string[]): Promise<void> {
   const own = ownCertificate(ws.cluster().files).name;
   const others = names.filter((name) => name !== own);
   await recordHandedOut(ws.cluster().files, swarm, others);
 
-  // The store has the revocations too, so a backup destination that is down must not hold up the rotations.
-  await revoke(ws, swarm, await listOperators(swarm), { names: others }).catch((error: unknown) => {
-    if (!isBeltError(error, 'partly')) throw error;
-    ws.tell('old_backup', error.message);
-  });
+  await recordAccess(ws, { due: [RECORD_WORK, REVOCATIONS] });
+  await revoke(ws, swarm, await listOperators(swarm), { names: others });
 }
 
 async function revoke(
@@ -183,41 +191,26 @@ async function revoke(
   for (const which of serial === undefined ? listed.map((name) => `operator:${name}`) : [serial])
     serials.push(...(await swarm.cluster('certs.revoke', { which })).serials);
   for (const name of names) swarm.cache.shutOutOperator(name, ws.ports.now());
-
-  const unnotified = await swarm.tellRevoked();
-  if (unnotified === null || unnotified.length > 0)
-    ws.tell(
-      'revocation_unheard',
-      `Failed to reach ${unnotified === null ? 'the managers' : compressNames(unnotified)}. Machines outside the swarm accept the revoked certificate until belt next contacts them.`,
-    );
-
-  await requireSaved(
-    ws,
-    operators.filter((one) => one.revokedAt !== null || serials.includes(one.serial)),
-  );
   return serials;
 }
 
-/** Throws `partly` if the backup destination has not learned the revocations. */
-async function requireSaved(ws: WorkspaceView, revoked: readonly PreviousCertificate[]): Promise<void> {
-  const { saveRevocations } = await import('../backup-store/save-access.ts');
-  const failure = await saveRevocations(
-    ws,
-    revoked.map(({ serial, notAfter }) => [serial, Date.parse(notAfter)]),
-  );
-  if (failure === null) return;
-
-  throw new BeltError(
-    'partly',
-    `The certificate is revoked, but the backup destination has not learned that: ${failure.message}`,
-    {
-      cause: failure,
-      hint: {
-        rerun: true,
-        text: 'Until you rerun the command or the next backup is taken, a restore in another directory would accept the certificate again.',
+/** This folder's certificate can no longer read the revocations, or record any work. */
+async function saveOwnRevocation(ws: WorkspaceView, own: readonly PreviousCertificate[]): Promise<void> {
+  const { saveWithdrawals } = await import('../backup-store/save-access.ts');
+  const revoked = own.map(({ serial, notAfter }): Revoked => [serial, Date.parse(notAfter)]);
+  const failure = await saveWithdrawals(ws, revoked).catch(failureIn);
+  if (failure !== undefined)
+    throw new BeltError(
+      'partly',
+      `The certificate is revoked, but a restore would accept it again. ${failure.message}`,
+      {
+        cause: failure,
+        hint: {
+          commands: [cmd`belt certs operator && belt backup create`],
+          text: 'A later backup has the revocation.',
+        },
       },
-    },
-  );
+    );
 }
 
 /** The name prefix that distinguishes readers from operators in the certificate list, also with 0.2 agents. */

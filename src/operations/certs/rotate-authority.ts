@@ -13,6 +13,7 @@ import { BeltError, isBeltError } from '../../errors.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 import type { Step } from '../../planning/steps/step.ts';
 import { startHint } from '../../machines/start-hint.ts';
+import { isAgentDown } from '../../planning/nodes/liveness.ts';
 import { compressNames } from '../../range/compress.ts';
 import type { CallResult } from '../../swarm-agent/protocol/calls.ts';
 import type { Report } from '../../machines/progress.ts';
@@ -43,23 +44,33 @@ const LOCKED = { forMs: 60_000, everyMs: LOOK_MS } as const;
 /** What the managers go through, a step of the plan each. */
 const PHASES = ['trust', 'reissue', 'retire'] as const;
 
+export interface RotationOptions {
+  readonly timeoutMs: number;
+  /** False ends the wait as soon as only nodes that are down are left. */
+  readonly awaitsDownNodes: boolean;
+  /** Runs with the next CA's certificate, before the managers get it. */
+  readonly beforeChange?: (next: string) => Promise<void>;
+}
+
 /**
  * Rotates until every node has a certificate of the new CA, or `timeoutMs` is over: then what is still waited for comes
  * back. The cluster is locked only while files change, not while nodes are waited for: they may be ones that another
  * command has to start.
  */
-export async function rotateAuthority(ctx: Workspace, timeoutMs: number): Promise<Status> {
+export async function rotateAuthority(ctx: Workspace, options: RotationOptions): Promise<Status> {
   if (ctx.choice.dryRun) endWithPreview(ctx, await previewRotation(ctx));
   // The controller gets all of this folder's keys.
   requireCurrentSshKey(ctx);
   await needManagers(ctx);
-  return ctx.during('renew', 'rotating the CA', null, (report) => rotate(ctx, timeoutMs, report));
+  return ctx.during('renew', 'rotating the CA', null, (report) => rotate(ctx, options, report));
 }
 
-async function rotate(ctx: Workspace, timeoutMs: number, report: Report): Promise<Status> {
+async function rotate(ctx: Workspace, options: RotationOptions, report: Report): Promise<Status> {
+  const { timeoutMs, awaitsDownNodes, beforeChange } = options;
   const next = await ctx.change(({ files, store }) => nextAuthority(ctx, files, store.state.cluster.id));
   const ask: Ask = (act) => asEither(ctx, next, () => withSwarm(ctx, ctx.cluster(), act));
   const steps = await ask(planFor);
+  await beforeChange?.(next.certificate);
 
   // A controller that has both CAs follows the rotation by itself, even if this command is interrupted.
   const problem = await tryUpdatingController(ctx);
@@ -73,7 +84,8 @@ async function rotate(ctx: Workspace, timeoutMs: number, report: Report): Promis
   const follow = async (): Promise<void> => {
     const phase = phases.shift();
     while (!isOver(phase, status)) {
-      const late = performance.now() < deadline ? null : rotationLeft(status);
+      const isStuck = !awaitsDownNodes && (await ask((swarm) => awaitsOnlyDownNodes(swarm, status)));
+      const late = performance.now() < deadline && !isStuck ? null : rotationLeft(status);
       if (late !== null) throw late;
       status = await lookAgain(ctx, next, ask, status, report);
     }
@@ -109,6 +121,12 @@ async function needManagers(ctx: Workspace): Promise<void> {
     // A rotation that was interrupted gives the operator another certificate first.
     if (!isBegun || !isBeltError(error, 'certificate')) throw error;
   });
+}
+
+async function awaitsOnlyDownNodes(swarm: Swarm, { phase, waiting }: Status): Promise<boolean> {
+  if (phase !== 'reissue' || waiting.length === 0) return false;
+  const { nodes } = await swarm.cluster('cluster.nodes', {});
+  return waiting.every((name) => isAgentDown(nodes.find((node) => node.name === name)));
 }
 
 type Ask = <T>(act: (swarm: Swarm) => Promise<T>) => Promise<T>;

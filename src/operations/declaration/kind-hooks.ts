@@ -10,6 +10,8 @@ import type { Takeover } from '../../planning/servers/takeover.ts';
 export interface KindPorts extends Ports {
   /** Loads the table of kinds. `run/with-kinds.ts` supplies it. */
   readonly kinds?: () => Promise<readonly ResourceKind[]>;
+  /** Takes a backup, which reads every kind. Throws unless the backup is complete. */
+  readonly takeBackup?: (ws: Workspace) => Promise<void>;
 }
 
 export function loadKinds({ ports }: { readonly ports: KindPorts }): Promise<readonly ResourceKind[]> {

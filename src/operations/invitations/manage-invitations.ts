@@ -176,8 +176,7 @@ export async function revokeInvitation(ws: Workspace, idOrToken: string): Promis
   }
 
   await propose(ws, stepOn('close', [ws.clusterName], `revoke invitation ${id}`));
-  await update(ws, (all) => all.map((one) => (one.id === id ? revoked(one) : one)));
-  await shareSources(ws);
+  await revokeInvitations(ws, [id]);
   return id;
 }
 
@@ -193,16 +192,11 @@ export async function warnOfEndingInvitations(ws: Workspace): Promise<string[]> 
   return ids;
 }
 
-/** Returns the problem, or null. The controller also revokes such invitations, but later, and keeps their firewall rules. */
-export async function tryRevokingInvitations(ws: Workspace, ids: readonly string[]): Promise<string | null> {
-  if (ids.length === 0) return null;
-  try {
-    await update(ws, (all) => all.map((one) => (ids.includes(one.id) ? revoked(one) : one)));
-    await shareSources(ws);
-    return null;
-  } catch (error) {
-    return `Failed to revoke the invitations of the former CA: ${failureIn(error).message}`;
-  }
+/** Also removes their firewall rules. */
+export async function revokeInvitations(ws: Workspace, ids: readonly string[]): Promise<void> {
+  if (ids.length === 0) return;
+  await update(ws, (all) => all.map((one) => (ids.includes(one.id) ? revoked(one) : one)));
+  await shareSources(ws);
 }
 
 /** Lets the controller join machines that are pending, or try failed ones again. Throws `unknown_machine`. */

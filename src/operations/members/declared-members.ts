@@ -18,6 +18,7 @@ import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { noteFacts } from '../../workspace/facts/publish.ts';
 import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
+import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { hasStore, STORE_FACT, sharedStore } from '../../workspace/write-keys.ts';
 import { otherKeyError } from '../backup-schedules/cluster-key.ts';
@@ -259,7 +260,7 @@ export async function revokeLeavers(ws: Workspace, swarm: Swarm): Promise<void> 
     const recorded = unlisted.filter((name) => others.some((one) => one.name === name));
     if (recorded.length > 0) await changeStore(ws, { recorded }, STORE_WAIT_MS.required);
   }
-  await revokeListed(ws, swarm);
+  await revokeListed(ws);
 }
 
 function requireRevoked(ws: Workspace): void {
@@ -296,4 +297,14 @@ export async function finishStore({ ws, sections, changes }: ApplyInput): Promis
   const failure = await shareBackupKeys(ws).catch(failureIn);
   if (failure !== undefined && !isNotFound(failure))
     ws.tell('store_problem', `Without the store, a new member's key does not open the backups yet: ${failure.message}`);
+}
+
+/** Changes the members without a cluster file. The caller finishes the removal. */
+export async function changeMembers(ws: Workspace, members: Members): Promise<void> {
+  const to = cacheOf(ws)?.to ?? '';
+  await storeMembers(ws, { to, entry: sharedStore(ws)?.to ?? to, members });
+
+  const failure = await confirmFacts(ws);
+  if (failure !== null) throw failure;
+  await withSwarm(ws, ws.cluster(), (swarm) => revokeLeavers(ws, swarm));
 }

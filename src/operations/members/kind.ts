@@ -24,7 +24,7 @@ const removalCheck: ProblemCheck = {
       severity: 'critical' as const,
       subject: { kind: 'key' as const, name },
       message: `The removal of member ${name} has not finished, so their keys still open the cluster`,
-      commands: [cmd`belt apply`],
+      commands: [cmd`belt access finish`],
     }));
     return { problems };
   },
@@ -44,7 +44,11 @@ export const storeMembers: ResourceKind = {
   name: 'members',
   schema: {
     section: 'members',
-    conflicts: async (file) => (isUsed(file) ? (await declared()).storeConflicts(file) : []),
+    conflicts: async (file) => {
+      if (!isUsed(file)) return [];
+      const { lockedOutConflicts } = await import('./locked-out.ts');
+      return [...(await (await declared()).storeConflicts(file)), ...lockedOutConflicts(file)];
+    },
   },
   records: [],
   plan: async (input) => (isUsed(input) ? (await declared()).planStore(input) : { changes: [] }),

@@ -1,4 +1,5 @@
 /** The table of resource kinds. Code that spans features reads it, and names no kind. */
+import { withdrawnAccess } from '../access/kind.ts';
 import { backupSchedules } from '../backup-schedules/kind.ts';
 import type { ResourceKind } from '../declaration/resource-kind.ts';
 import { deferredWork } from '../deferred/kind.ts';
@@ -31,4 +32,5 @@ export const KINDS: readonly Required<ResourceKind>[] = [
   machineSettings,
   firewallRules,
   storeMembers,
+  withdrawnAccess,
 ];

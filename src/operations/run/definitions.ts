@@ -26,6 +26,8 @@ export interface OperationDefinition {
   readonly logsInAhead?: true;
   /** Afterwards belt tries the work that waits for a region. `patient` also asks the managers whether there is any. */
   readonly catchesUp?: 'brief' | 'patient';
+  /** Its rerun finishes the stricter settings of an earlier run, although it changes nothing itself. */
+  readonly changesAccess?: true;
   /** Without quorum, it asks the clouds and the machines for the cause. */
   readonly explainsOutage?: true;
   /** What it does with agents below the minimum version. By default, it refuses when it first uses the swarm. */
@@ -54,6 +56,9 @@ const MOVES_CONTEXT = { movesContext: true } as const;
 
 /** The differences from the default. A first word, such as `swarm`, also applies to its subcommands. */
 export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> = {
+  access: EARLY,
+  'access finish': { inventory: 'current', ...MOVES_CONTEXT },
+  'access lock-out': { inventory: 'current', ...MOVES_CONTEXT },
   active: DIAGNOSTIC,
   apply: { ...OWN_REFRESH, ...CATCHES_UP, ...MOVES_CONTEXT, readsFirst: 'none', opensStore: true },
   backup: EARLY,
@@ -74,7 +79,7 @@ export const OPERATIONS: Readonly<Record<string, Partial<OperationDefinition>>> 
   'cluster ls': LOCAL,
   'cluster new': LOCAL,
   'cluster rm': { ...OWN_REFRESH, ...ANY_AGENT },
-  'cluster update': { ...EARLY, ...ANY_AGENT },
+  'cluster update': { ...EARLY, ...ANY_AGENT, changesAccess: true },
   'cluster use': LOCAL,
   completion: OFFLINE,
   context: ANY_AGENT,

@@ -135,9 +135,18 @@ async function warnIfReplaced(ws: Workspace): Promise<void> {
   if (refusal?.code === 'refused') ws.tell('another_swarm', `${refusal.message}. ${refusal.hint?.text}`);
 }
 
-async function saveAccessChange(ws: Workspace): Promise<void> {
-  if (!ws.unsaved.hasAccessChange || !clusterExists(ws.home, ws.clusterName)) return;
-  await (await import('../backup-store/save-access.ts')).saveAccessSettings(ws);
+/** Throws `partly` unless the access that the command has taken away has ended, also for a later restore. */
+async function finishAccessChange(ws: Workspace, { resumes = false } = {}): Promise<void> {
+  if (!(ws.unsaved.hasAccessChange || resumes) || ws.choice.dryRun || !clusterExists(ws.home, ws.clusterName)) return;
+
+  const { unfinishedWork } = await import('../../workspace/withdrawals.ts');
+  if (!ws.unsaved.hasAccessChange && Object.keys(unfinishedWork(ws)).length === 0) return;
+  await (await import('../access/finish-withdrawals.ts')).finishCommand(ws);
+}
+
+async function warnOfAccessChange(ws: Workspace): Promise<void> {
+  const failure = await finishAccessChange(ws).catch(failureIn);
+  if (failure !== undefined) ws.tell('keys_not_revoked', `${failure.message}\nRun: belt access finish`);
 }
 
 async function withAgentCheck<T>(ws: Workspace, act: (ws: Workspace) => Promise<T>): Promise<T> {
@@ -171,7 +180,7 @@ async function runOnCluster<T>(origin: Workspace, act: (ws: Workspace) => Promis
     });
   const journaled = journal.around(run, { sendsBacklog: inventory === 'current' });
   const result = await journaled.catch(async (error: unknown) => {
-    if (!ws.signal.aborted) await saveAccessChange(ws);
+    if (!ws.signal.aborted) await warnOfAccessChange(ws);
     if (error instanceof DryRun || isBeltError(error, 'no_quorum')) await warnIfReplaced(ws);
     const hasNoSwarm = isBeltError(error) && error.reason === NO_SWARM;
     // The advice to form a swarm is wrong if the machines were created for a restore.
@@ -190,10 +199,10 @@ async function runOnCluster<T>(origin: Workspace, act: (ws: Workspace) => Promis
       : known;
   });
 
-  await saveAccessChange(ws);
   await warnIfReplaced(ws);
   await catchUp(ws);
   if (precedesSwarm) await (await noticeSwarm()).warnOfUnmanagedSwarm(ws);
   if (movesContext && !ws.choice.dryRun) await (await import('../docker/docker-context.ts')).refreshContext(ws);
+  await finishAccessChange(ws, { resumes: definitionOf(ws.command).changesAccess });
   return result;
 }

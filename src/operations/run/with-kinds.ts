@@ -9,12 +9,13 @@ const marks: MarkChecks = {
 };
 
 /**
- * Adds what lower layers require of the features: the table of resource kinds, the checks of a recovery's marks, and the
- * store. All load on first use. The CLI, the library and the controller start with it.
+ * Adds what lower layers require of the features: the table of resource kinds, the checks of a recovery's marks, the
+ * store, and backups. All load on first use. The CLI, the library and the controller start with it.
  */
 export const withKinds = (ports: Ports): KindPorts & { readonly marks: MarkChecks } => ({
   ...ports,
   marks,
   keyStore: () => import('../store/open-store.ts'),
+  takeBackup: async (ws) => (await import('../backup/create/complete-backup.ts')).takeCompleteBackup(ws),
   kinds: async () => (await import('../resources/kinds.ts')).KINDS,
 });

@@ -24,6 +24,8 @@ export const IN_USE_FACT = 'keys-in-use';
 export const RECORD_WORK = 'record';
 /** Followed by the key of a setting that has become stricter. */
 export const SETTING_WORK = 'setting:';
+/** The withdrawal that brings the revoked certificates to every machine. */
+export const REVOCATIONS = 'revocations';
 /** The withdrawal of the keys that `ssh_keys` has listed. */
 export const PERSONAL_KEYS = 'personal-ssh-keys';
 

@@ -101,13 +101,14 @@ export class CertificateCalls {
   }
 
   #row(record: CertificateRecord): CallResult<'certs.list'>['certificates'][number] {
-    const { serial, role, name, notAfter, revokedAt } = record;
+    const { serial, role, name, issuedAt, notAfter, revokedAt } = record;
     const node = this.#options.group.state.tables.nodes.get(name ?? '');
     return {
       serial,
       role,
       name: node?.name ?? name,
       nodeId: node?.id ?? null,
+      issuedAt: issuedAt === null ? undefined : new Date(issuedAt).toISOString(),
       notAfter: new Date(notAfter).toISOString(),
       revokedAt: revokedAt === null ? null : new Date(revokedAt).toISOString(),
       caDropped: this.#options.group.state.caDropped(record),

@@ -18,7 +18,7 @@ const READABLE = new Set([
   ...['machines', 'hosts', 'pending-nodes', 'lost-managers', 'seats', 'stops', 'deferred', 'machine-settings'],
   ...['facts', 'lease', 'keys', 'controller', 'controller-activity', 'controller-health', 'autoscaling', 'providers'],
   ...['load-balancers', 'proxy', 'proxy-state', 'dns', 'notices', 'backups', 'restores', 'data', 'disks'],
-  'host-rules',
+  ...['host-rules', 'deploy-tokens'],
 ]);
 
 const hideSetups = (groups: unknown): Json =>
@@ -36,6 +36,13 @@ const REDACTED = new Map<string, (record: Json) => Json>([
     }),
   ],
   ['logs', ({ version, isEnabled, entry, resolved }) => ({ version, isEnabled, entry, resolved, key: '' })],
+  [
+    'invitations',
+    ({ version, invitations }) => ({
+      version,
+      invitations: (invitations as Json[]).map((one) => ({ ...one, hash: '' })),
+    }),
+  ],
   ['proxy-keys', ({ version, own }) => ({ version, account: null, own: own && { ...(own as Json), key: '' } })],
 ]);
 
@@ -91,11 +98,15 @@ function visibleService({ ID, Spec, Endpoint, UpdateStatus }: ApiService): Json 
   };
 }
 
-/** The schemas of nodes and tasks drop every field that they do not name. */
-const LISTS = new Map<string, (item: unknown) => unknown>([
-  ['/nodes', (node) => v.parse(ApiNode, node)],
-  ['/tasks', (task) => v.parse(ApiTask, task)],
-  ['/services', (service) => visibleService(v.parse(ApiService, service))],
+/** The certificate of Docker's CA, without the join tokens. */
+const SwarmTrust = v.object({ Version: v.unknown(), TLSInfo: v.object({ TrustRoot: v.string() }), Spec: v.object({}) });
+
+/** The schemas drop every field that they do not name. */
+const LISTS = new Map<string, (answer: unknown) => unknown>([
+  ['/nodes', (nodes) => v.parse(v.array(ApiNode), nodes)],
+  ['/tasks', (tasks) => v.parse(v.array(ApiTask), tasks)],
+  ['/services', (services) => v.parse(v.array(ApiService), services).map(visibleService)],
+  ['/swarm', (swarm) => v.parse(SwarmTrust, swarm)],
 ]);
 
 interface ReaderRequest {
@@ -110,7 +121,7 @@ export function listForReader({ to, method, path }: ReaderRequest) {
   if (visible === undefined) throw forbidden(`${method} ${path.slice(0, 200)}`);
 
   return async (socketPath: string, signal: AbortSignal): Promise<Buffer> => {
-    const items = v.parse(v.array(v.unknown()), await askEngine(socketPath, { method: 'GET', path }, signal));
-    return Buffer.from(JSON.stringify(items.map(visible)));
+    const answer = await askEngine(socketPath, { method: 'GET', path }, signal);
+    return Buffer.from(JSON.stringify(visible(answer)));
   };
 }

@@ -7,7 +7,7 @@ import { CertificateRow, Pem, RevokedWord, RotationStatus, ShortText } from '../
 export const CERTIFICATE_CALLS = {
   'certs.list': {
     plane: 'cluster',
-    roles: ['operator', 'deployer'],
+    roles: ['operator', 'reader', 'deployer'],
     write: false,
     params: v.object({ revoked: v.optional(v.boolean(), false) }),
     result: v.object({ certificates: v.array(CertificateRow), signed: v.nullable(RevokedWord) }),
@@ -42,7 +42,7 @@ export const CERTIFICATE_CALLS = {
   },
   'ca.status': {
     plane: 'cluster',
-    roles: ['operator'],
+    roles: ['operator', 'reader'],
     write: false,
     params: emptyObject,
     result: RotationStatus,

@@ -49,13 +49,15 @@ import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
 import { redact } from '../../../input/secrets.ts';
 import { CommandLink } from '../../../swarm/client/command-link.ts';
 import type { DataHistory } from '../../../planning/backups/history.ts';
-import { sharedDestination } from '../../backup-store/backup-facts.ts';
+import { BACKUP_KEY, refuseRetiredKey, sharedDestination } from '../../backup-store/backup-facts.ts';
 import { EarlySessions } from './early-sessions.ts';
 import { dropDataOfLateServices } from './late-services.ts';
 import { dropData, noteMissing } from './missing-parts.ts';
 import { addStamps, stampData } from './stamp-data.ts';
 import { problemLine } from '../../../planning/problems/problem.ts';
 import { undoneProblem } from '../../backup-schedules/schedule-problems.ts';
+import { doWork } from '../../../workspace/withdrawals.ts';
+import { noticeDockerKeys } from '../../access/notice-keys.ts';
 import { requireCurrentSshKey } from '../../../workspace/current-keys.ts';
 
 export interface CreateOptions extends WriteChoice {
@@ -108,6 +110,7 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
     ),
   );
   const destination = await openForWriting(ws, options);
+  refuseRetiredKey(ws, destination.keys);
   await propose(ws, stepOn('copy', [ws.clusterName], `back up to ${destination.to}`));
 
   await refreshInventory(ws, 'shared');
@@ -125,6 +128,8 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
     const hooks = isFirst ? { beforeWrite: recordDestination } : { onWritten: recordDestination };
     const created = await writeFullBackup(run, { isFull: options.full, cold, name, paths, resumeMs: 0, ...hooks });
     await retryFailingSchedule(run);
+    if (options.newKey) await doWork(ws, [BACKUP_KEY], () => Promise.resolve());
+    if (created.entry.manifest.services !== null) await noticeDockerKeys(ws);
     return created;
   });
 }

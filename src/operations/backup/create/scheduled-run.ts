@@ -7,6 +7,7 @@ import type { KeepPolicy } from '../../../planning/backups/specification.ts';
 import { clusterPublicKey } from '../../../state/cluster.ts';
 import { type BackupState, HOLD_MS, readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
 import { readRoots } from '../../../workspace/cluster-credentials.ts';
+import { learnFacts } from '../../../workspace/facts/learn.ts';
 import { withSwarm } from '../../../workspace/swarm-session.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { redactorOf, controllerSecret } from '../../controller/controller-secret.ts';
@@ -14,7 +15,7 @@ import { type BackupRun, isRunning, withBackupRun } from '../../backup-schedules
 import { writeFullBackup } from './create-backup.ts';
 import { describeEntry, whyNotComplete } from '../inspect-backups.ts';
 import { pruneIn } from '../prune-backups.ts';
-import { recordSchedule, STORE_SECRET } from '../../backup-store/backup-facts.ts';
+import { recordSchedule, refuseRetiredKey, STORE_SECRET } from '../../backup-store/backup-facts.ts';
 import { readRestores } from '../../../swarm/records/restores.ts';
 import type { WriterTarget } from '../../backup-store/destination.ts';
 import { deleteBackup } from '../../../planning/steps/grants.ts';
@@ -74,6 +75,8 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
     // Another controller has taken this backup while this one waited.
     if (run.state.dueAt !== state.dueAt) return null;
     await recordSchedule(run.nodes.swarm, schedule, target.keys);
+    await learnFacts(ws, run.nodes.swarm);
+    refuseRetiredKey(ws, target.keys);
     const { entry } = await writeFullBackup(run, { isFull: false, resumeMs: state.failures > 0 ? everyMs : 0 }).catch(
       async (error: unknown) => {
         if (isBeltError(error, 'disk')) await applyRetention(run, schedule.entry.keep, true);

@@ -48,6 +48,7 @@ const OF_SCHEDULE = ['backup/failing', 'backup/overdue', 'backup/partial'];
 const UNPROTECTED = [
   'backup/off',
   'deferred/returned',
+  'former-member',
   'group',
   'controller/inactive',
   CHECK_PROBLEM,

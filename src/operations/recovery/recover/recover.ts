@@ -26,6 +26,7 @@ import { completeListener, type Listener, type Question, type WorkspaceEvent } f
 import { withSilenceWatch } from '../../../workspace/silence-watch.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import type { VolumeOutcome } from '../volume-outcome.ts';
+import { replaceRetiredKeys } from '../restore/retired-keys.ts';
 import { cancelUnneeded } from '../order-replacements.ts';
 import { noTargetError, unprotectedError, withFailures, withLosses } from './failures.ts';
 import { type ObservedRecovery, observeRecovery } from './observe-recovery.ts';
@@ -355,7 +356,9 @@ async function repairCluster(
 
 /** Throws `partly` with what is left. */
 async function protectCluster(origin: Workspace, round: Round, progress: Progress): Promise<void> {
+  const retired = await replaceRetiredKeys(origin.with({}));
   for (const stage of round.stages) await runFirst(origin.with({}), stage, round, progress);
+  if (retired !== null) throw retired;
 
   const ws = origin.with({});
   const { backupFailure, changedAt, steps } = progress;

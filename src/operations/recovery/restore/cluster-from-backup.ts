@@ -6,7 +6,7 @@ import path from 'node:path';
 import { usesOwnServers } from '../../../machines/driver-traits.ts';
 import { caDigest } from '../../../certs/join-token.ts';
 import { splitPem } from '../../../certs/identity.ts';
-import { BeltError, cmd, failureIn, isBeltError } from '../../../errors.ts';
+import { BeltError, cmd, isBeltError } from '../../../errors.ts';
 import { clusterExists, clusterFiles, clusterPublicKey } from '../../../state/cluster.ts';
 import { portableConfig } from '../../../config/portable-config.ts';
 import { CA_PASSPHRASE, operatorName } from '../../../workspace/new-cluster.ts';
@@ -19,10 +19,9 @@ import type { Machine } from '../../../machines/machine.ts';
 import { valueAt } from '../../../input/yaml-edit.ts';
 import { configData } from '../../../config/config-file.ts';
 import type { HintInput } from '../../../hint.ts';
-import { hasClusterState } from '../../../planning/backups/manifest.ts';
 import { completeListener, type Question } from '../../../workspace/listener.ts';
 import type { BackupChoice } from '../../backup-store/list-backups.ts';
-import { type OpenState, openState } from '../../backup/inspect-backups.ts';
+import { readSavedKeys, SAVED_KEYS } from '../../backup-store/saved-keys.ts';
 import type { RestoreInputs } from './restore-inputs.ts';
 import { accessFacts, newestFacts } from '../../../planning/facts/fact.ts';
 import { loadAuthority, signKey } from '../../../certs/authority.ts';
@@ -56,7 +55,9 @@ export function restoredConfig(
 
 interface BackupKeys {
   readonly backupKey: string | undefined;
-  readonly sshKey: { readonly private: string; readonly public: string } | null | undefined;
+  readonly sshKey?: { readonly private: string; readonly public: string } | null | undefined;
+  /** The key files of a restore that has rotated the keys since the newest backup. */
+  readonly saved?: Bundle | null | undefined;
 }
 
 /** The files that an export with keys would have had. Keys that the user has already put into the folder stay. */
@@ -65,8 +66,8 @@ function bundleOf(ws: Workspace, backup: FullBackup & { readonly folder: Cluster
   const { env, now } = ws.ports;
   const name = agents.clusterName;
   const authority = loadAuthority(
-    splitPem(folder.caCertificate)[0] ?? '',
-    folder.caKey,
+    splitPem(keys.saved?.get('ca.crt') ?? folder.caCertificate)[0] ?? '',
+    keys.saved?.get('ca.key') ?? folder.caKey,
     env[CA_PASSPHRASE] || undefined,
   );
 
@@ -95,6 +96,7 @@ function bundleOf(ws: Workspace, backup: FullBackup & { readonly folder: Cluster
   );
   if (keys.backupKey !== undefined) bundle.set('backup.key', keys.backupKey);
   if (folder.retired?.length) bundle.set('retired-cas.json', retiredText(folder.retired));
+  for (const [file, text] of keys.saved ?? []) bundle.set(file, text);
 
   const present = readBundle(clusterFiles(ws.home, name).folder, ['backup.key', 'ssh_key', 'ssh_key.pub']);
   const hasPair = present.has('ssh_key') && present.has('ssh_key.pub');
@@ -110,7 +112,7 @@ export async function clusterFromBackup(
   ws: Workspace,
   { backup, file }: Omit<OpenBackup, 'digest'>,
   identity: string | undefined,
-  keys?: { readonly backupKey: string; readonly sshKey: { readonly private: string; readonly public: string } | null },
+  keys?: BackupKeys,
 ): Promise<void> {
   if (clusterExists(ws.home, ws.clusterName)) return;
   const { agents, folder } = backup;
@@ -129,7 +131,7 @@ export async function clusterFromBackup(
     throw new BeltError('usage', `Cluster ${name} already exists`, { hint: cmd`belt use ${name}` });
 
   const keyFile = identity === undefined ? undefined : readFileSync(path.resolve(ws.ports.cwd, identity), 'utf8');
-  const bundle = bundleOf(ws, { ...backup, folder }, { backupKey: keyFile ?? keys?.backupKey, sshKey: keys?.sshKey });
+  const bundle = bundleOf(ws, { ...backup, folder }, { ...keys, backupKey: keyFile ?? keys?.backupKey });
   createFolder(ws, name, bundle);
   // A dry run has a temporary project, and leaves no record in the user's own folders either.
   const isTemporary = ws.choice.home !== undefined;
@@ -145,7 +147,7 @@ export async function clusterFromBackup(
 export async function recreateFolder(
   ws: Workspace,
   state: RestoreInputs | OpenBackup,
-  choice: Pick<BackupChoice, 'force' | 'identity'>,
+  choice: Pick<BackupChoice, 'identity'>,
 ): Promise<void> {
   const isNew = !clusterExists(ws.home, ws.clusterName);
   await recreateFromBackup(ws, state, choice);
@@ -165,22 +167,13 @@ export async function recreateFolder(
 async function recreateFromBackup(
   ws: Workspace,
   state: RestoreInputs | OpenBackup,
-  { force, identity }: Pick<BackupChoice, 'force' | 'identity'>,
+  { identity }: Pick<BackupChoice, 'identity'>,
 ): Promise<void> {
   if (clusterExists(ws.home, ws.clusterName)) return;
   if (!('entry' in state)) return clusterFromBackup(ws, state, identity);
 
-  const { backup, catalog, entry, destination, setup } = state;
-  const newest = catalog.entries.find(hasClusterState) ?? entry;
-  const keepOwn = (error: unknown): OpenState => {
-    ws.tell(
-      'backup_damaged',
-      `${failureIn(error).message}. If the CA or the SSH key was rotated after backup ${entry.manifest.id}, rotate it again.`,
-    );
-    return state;
-  };
-  const current = newest === entry ? state : await openState(ws, { ...state, entry: newest }, force).catch(keepOwn);
-
+  const { backup, destination, setup, later } = state;
+  const current = later.newest ?? state;
   const folder = backup.folder &&
     current.backup.folder && {
       ...current.backup.folder,
@@ -188,9 +181,19 @@ async function recreateFromBackup(
       hostKeys: backup.folder.hostKeys,
       facts: newestFacts(current.backup.folder.facts ?? {}, accessFacts(backup.folder.facts ?? {})),
     };
+  // A recipient's personal key is no backup key.
+  const given = identitiesFor(ws, identity).keys;
+  const opened = [...later.folders, state].flatMap((one) => one.destination.identities.keys);
+  const backupKeys = new Set([...(opened.some((key) => given.includes(key)) ? given : []), ...opened]);
+
+  let saved: Bundle | null = null;
+  for (const one of later.folders.filter(({ catalog }) => catalog.files.has(SAVED_KEYS)))
+    saved ??= await readSavedKeys(ws, one.destination, Date.parse(current.backup.agents.takenAt));
+
   await clusterFromBackup(ws, { file: state.file, backup: { ...backup, folder } }, undefined, {
     sshKey: current.setup.sshKey ?? setup.sshKey,
-    backupKey: `${destination.identities.keys.join('\n')}\n`,
+    backupKey: `${[...backupKeys].join('\n')}\n`,
+    saved,
   });
   if (ws.choice.home === undefined) ignoreSecrets(ws, [path.resolve(ws.ports.cwd, destination.identities.file)]);
 }

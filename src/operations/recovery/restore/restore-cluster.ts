@@ -1,7 +1,7 @@
 /** `belt backup restore` of a whole cluster, or only of its folder. */
 import { readFileSync } from 'node:fs';
 
-import { BeltError } from '../../../errors.ts';
+import { BeltError, failureIn } from '../../../errors.ts';
 import type { BackupEntry } from '../../../planning/backups/specification.ts';
 import type { ServiceHealth } from '../../../planning/tasks/service-health.ts';
 import { readBackupState } from '../../../swarm/backups/record.ts';
@@ -21,6 +21,7 @@ import type { Findings } from './context.ts';
 import { commonOptions, machineOptions, type RestoreRequest } from './request.ts';
 import { restoreCluster, withLostManagers } from './restore.ts';
 import { readRestoreInputs } from './restore-inputs.ts';
+import { noteRetiredKeys, replaceRetiredKeys, withRetiredKeys } from './retired-keys.ts';
 import { resultOf } from './result.ts';
 import type { StateFile } from './source.ts';
 import { clusterFiles } from '../../../state/cluster.ts';
@@ -66,9 +67,13 @@ export async function restoreFromBackup(origin: Workspace, request: RestoreReque
   const restored = await withLostManagers(tolerant, request, (ws) => findAndRestore(ws, request));
 
   // `belt recover` reports them at its own end.
-  if (origin.choice.defects !== undefined) return restored;
+  if (origin.choice.defects !== undefined) {
+    await noteRetiredKeys(tolerant.with({})).catch(failureIn);
+    return restored;
+  }
 
-  const failure = withDrainedNodes(restored.failure, await findDrainedNodes(tolerant));
+  const withKeys = withRetiredKeys(restored.failure, await replaceRetiredKeys(tolerant.with({})));
+  const failure = withDrainedNodes(withKeys, await findDrainedNodes(tolerant));
   return { ...restored, failure: withStillRunning(failure, await findStillRunning(tolerant)) };
 }
 

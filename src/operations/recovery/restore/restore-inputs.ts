@@ -11,11 +11,12 @@ import { readFactsCache } from '../../../workspace/facts/cache.ts';
 import { cmd } from '../../../errors.ts';
 import { formatCommand } from '../../../hint.ts';
 import { changesLine, currentLine, isOnLine, marksOf } from '../../../planning/backups/history.ts';
-import { withLaterAccess } from './later-access.ts';
+import { type Later, readLater, withLaterAccess } from './later-access.ts';
 
 /** Everything that is read and checked before the first change. */
 export interface RestoreInputs extends ChosenBackup, OpenState {
   readonly wanted: readonly WantedData[];
+  readonly later: Later;
 }
 
 /** Throws `state_damaged`, and `refused` for a backup without the cluster's state. */
@@ -51,8 +52,9 @@ export async function readRestoreInputs(
 
   const data = withBackupsOf(wanted, [...record.values()], chosen.destination.to);
   const docker = choice.withoutServices ? null : state.backup.docker;
-  const backup = await withLaterAccess(ws, chosen, { ...state.backup, data, docker });
-  return { ...chosen, ...state, backup, wanted };
+  const later = await readLater(ws, chosen, state.backup, choice);
+  const backup = await withLaterAccess(ws, later, { ...state.backup, data, docker });
+  return { ...chosen, ...state, backup, wanted, later };
 }
 
 /** A backup that is older than this many intervals of its schedule may not be the cluster's last one. */

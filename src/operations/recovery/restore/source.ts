@@ -32,7 +32,7 @@ import { archiveSource, type DataSource } from '../../backup/data/restore-copy.t
 import { hasSetup, savedGroups } from '../restore-groups.ts';
 import { gapsOf, laterData, type RestoreInputs, undoneData } from './restore-inputs.ts';
 import { kindsToRestore, restoredCredentials } from './restore-resources.ts';
-import { withLaterAccess } from './later-access.ts';
+import { readLater, withLaterAccess } from './later-access.ts';
 
 /** A state file of belt 0.8 or earlier. */
 export interface StateFile extends OpenBackup {
@@ -204,7 +204,8 @@ function missingFromFile(backup: FullBackup, copies: readonly SavedCopy[]): stri
 export async function fileSource(ws: WorkspaceView, state: StateFile, request: RestoreRequest): Promise<RestoreSource> {
   const { file, digest, beside, resume } = state;
   const saved = request.withoutServices ? { ...state.backup, docker: null } : state.backup;
-  const backup = beside === null ? saved : await withLaterAccess(ws, beside, saved);
+  const backup =
+    beside === null ? saved : await withLaterAccess(ws, await readLater(ws, beside, saved, request), saved);
   const copies = await copiesInFile(ws, state);
   const missing = missingFromFile(backup, copies);
   return {
