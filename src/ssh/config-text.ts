@@ -2,6 +2,8 @@
 import { hash } from 'node:crypto';
 import { isIP } from 'node:net';
 
+import { matchesSshPattern } from '../input/wildcards.ts';
+
 /** A configuration file. Relative `Include` paths start at `folder`. */
 export interface ConfigFile {
   readonly text: string;
@@ -130,7 +132,7 @@ export class HostConfig {
       const [, keyword = '', rest = ''] = /^(\w+)[\s=]+(.*)$/.exec(line.trim()) ?? [];
       const key = keyword.toLowerCase();
       if (key === 'host')
-        applies = matchesPatterns(wordsOf(rest), this.#finalHost ?? this.#query.host, matchesCaseSensitive);
+        applies = matchesPatterns(wordsOf(rest), this.#finalHost ?? this.#query.host, matchesSshPattern);
       else if (key === 'match') applies = this.#matches(wordsOf(rest));
       else if (applies && key === 'include') for (const word of wordsOf(rest)) this.#include(word, folder);
       else if (applies) this.#setValue(key, key === 'proxycommand' ? [rest] : wordsOf(rest));
@@ -167,7 +169,7 @@ export class HostConfig {
     const user = this.one('user') ?? localUser;
     const list = word.split(',');
     const is = (value: string): boolean =>
-      value === '' ? word === '' : matchesPatterns(list, value, matchesCaseSensitive);
+      value === '' ? word === '' : matchesPatterns(list, value, matchesSshPattern);
     const criteria: Readonly<Record<string, () => boolean>> = {
       all: () => true,
       final: () => this.#finalHost !== null,
@@ -208,14 +210,5 @@ export function matchesPatterns(patterns: readonly string[], name: string, isNam
 
 /** Matches a pattern with `*` and `?`, ignoring case. */
 export function matchesPattern(pattern: string, name: string): boolean {
-  return matchesCaseSensitive(pattern.toLowerCase(), name.toLowerCase());
-}
-
-/** Matches a pattern with `*` and `?`, case-sensitively. */
-function matchesCaseSensitive(pattern: string, name: string): boolean {
-  const source = pattern
-    .replaceAll(/[.+^${}()|[\]\\]/g, '\\$&')
-    .replaceAll('*', '.*')
-    .replaceAll('?', '.');
-  return new RegExp(`^${source}$`).test(name);
+  return matchesSshPattern(pattern.toLowerCase(), name.toLowerCase());
 }

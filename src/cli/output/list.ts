@@ -1,5 +1,6 @@
 /** Filters and sorts the rows of a list, and selects its columns. Pure. */
 import { BeltError } from '../../errors.ts';
+import { matchesStars } from '../../input/wildcards.ts';
 import { cellsOf, type Columns } from './table.ts';
 
 export interface ListOptions {
@@ -95,25 +96,20 @@ function conditionOf<Row>(text: string, read: Read<Row>, hasLabels: boolean): Co
       ...labelCondition(value, negation === ''),
       exactKey: normalize(key) === 'labels' && negation === '' && !value.includes('*') ? 'labels' : null,
     };
-  const pattern = patternOf(value);
   const readValue = read(key);
   // Only the first part of a key ignores case: `labels.a` and `labels.A` are different labels.
   const exactKey = negation === '' && !value.includes('*') ? key.replace(/^[^.]+/, normalize) : null;
-  return { exactKey, test: (entry) => pattern.test(readValue(entry)) === (negation === '') };
+  return { exactKey, test: (entry) => matchesStars(value, readValue(entry)) === (negation === '') };
 }
 
 /** Docker's `label=NAME` and `label=NAME=VALUE`. Several `label` filters must all match; `labels` are alternatives. */
 function labelCondition<Row>(expected: string, isPresent: boolean): Condition<Row> {
-  const pattern = patternOf(expected);
+  const isExpected = (text: string): boolean => matchesStars(expected, text);
   const matches = (labels: object): boolean =>
-    pattern.test(textOf(labels)) ||
-    Object.entries(labels).some(([name, value]) => pattern.test(name) || pattern.test(`${name}=${textOf(value)}`));
+    isExpected(textOf(labels)) ||
+    Object.entries(labels).some(([name, value]) => isExpected(name) || isExpected(`${name}=${textOf(value)}`));
   return { exactKey: null, test: ({ document }) => matches(fieldOf(document, 'labels') ?? {}) === isPresent };
 }
-
-const patternOf = (value: string): RegExp => new RegExp(`^${value.split('*').map(literal).join('.*')}$`);
-
-const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
 /** Sorts by a key in natural order (node2 before node10). Creating the collator takes a tenth of a listing's time. */
 function sortedBy<Row>(

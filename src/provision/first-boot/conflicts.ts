@@ -4,6 +4,7 @@
  * Commands can do anything, so this only recognizes the usual forms, and accepts a file when in doubt. The first
  * bootstrap then proves the login on the machine itself (`swarm/client/first-boot.ts`).
  */
+import { matchesSshPattern } from '../../input/wildcards.ts';
 import { isPrivate, overlaps, parseCidr } from '../../net/cidr.ts';
 import { ALGORITHMS } from '../../ssh/algorithms.ts';
 import {
@@ -43,8 +44,7 @@ export function findConflicts(config: Mapping, login: Login, operators: readonly
 
 /** Whether one of sshd's patterns may match. A shell variable can have any value. */
 function mayMatch(pattern: string, name: string): boolean {
-  const glob = RegExp.escape(pattern).replaceAll('\\*', '.*').replaceAll('\\?', '.');
-  return /[$`]/.test(pattern) || new RegExp(`^${glob}$`).test(name);
+  return /[$`]/.test(pattern) || matchesSshPattern(pattern, name);
 }
 
 /** The key under which sshd gets values for the keyword, if none of them is acceptable. */
