@@ -185,16 +185,14 @@ export const CLAIMS = {
     const current = ledger
       .copies()
       .filter(
-        ({ name, data }) =>
-          name === volume &&
-          data.rows.length > 0 &&
-          ledger.isCurrent(data) &&
-          !ledger.datasets.get(data.dataset).isWaived,
+        ({ name, data }) => name === volume && ledger.isCurrent(data) && !ledger.datasets.get(data.dataset).isWaived,
       );
+    // An empty copy is current too, if a restore has chosen a backup from before the first write.
+    const written = current.find(({ data }) => data.rows.length > 0);
     return (
-      current.length > 0 &&
+      written !== undefined &&
       !current.some(({ machine }) => machine.name === node) &&
-      `the current data is ${current[0].place}`
+      `the current data is ${written.place}`
     );
   },
   'volume ls': listedVolumes,

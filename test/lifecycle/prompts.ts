@@ -22,6 +22,7 @@ function noteAgreement(process, { message }) {
     // Any later command may finish the removal of a lost machine.
     const isLostName = [...names].some((name) => name.startsWith(`${machine.name}-lost`));
     if (process.line.startsWith('rm ') && (isLostName || names.has(machine.name))) machine.wasGivenUp = true;
+    if (process.line.startsWith('swarm leave ') && names.has(machine.name)) machine.leavingNodeId = machine.nodeId;
   }
 }
 

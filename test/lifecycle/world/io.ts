@@ -234,7 +234,9 @@ export class ProcessIo {
         world.failIfBroken(`${machine.name} agent ${name}`, agentError);
         if (IRREVERSIBLE_CALLS.has(name)) world.state.firstIrreversibleAt ??= clock.now;
         if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
-        if (name === 'node.leave' && machine.nodeId !== null)
+        // Any later command may finish a `swarm leave` that has already removed the node.
+        const hasLeft = machine.leavingNodeId === machine.nodeId && !nodeOn(this.world, machine);
+        if (name === 'node.leave' && machine.nodeId !== null && !hasLeft)
           checkMachineLoss(world, this.process, machine, 'erased the Swarm state of');
         if (name === 'nodes.label') checkPinChange(world, this.process, params);
         const isToken = this.process.operator === PIPELINE;
