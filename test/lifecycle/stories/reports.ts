@@ -5,6 +5,10 @@ const { CREATE, DEPLOY, HEALTHY, LAST_ONLY, POWER_ON, RESTORE, WORKERS, WRITE } 
 const { edit, killed, lose, ok, powerOff, quiet, refused, run, start, wait } = story;
 
 export const REPORT_STORIES = {
+  'revoking an unknown deploy token names the token': [
+    start('db'),
+    run('stack token --revoke typo', 1, 'Deploy token typo not found', 'next: belt stack token'),
+  ],
   'a machine that fails to join is a problem, and its long cause is printed whole': [
     start('db'),
     story.declare({ workers: 4 }),
