@@ -12,6 +12,7 @@ declare module 'vitest' {
   }
 }
 
+const LARGE_HEAP = path.join(import.meta.dirname, 'test/large-heap.cjs');
 const SCENARIOS = filesMatching(INTEGRATION);
 
 /** How a file runs. Sharing a process saves loading belt and the clouds' SDKs again. */
@@ -49,13 +50,12 @@ export default defineConfig({
       // In CI, these can wait for CPU time until all other tests have ended.
       project('simulators', { ...NATIVE, isolate: false, testTimeout: 4_800_000 }),
     ],
-    setupFiles: ['test/setup.ts', 'test/skip-after-failure.ts'],
+    setupFiles: ['test/setup.ts', 'test/skip-after-failure.ts', 'test/cpu-time.ts'],
     provide: { skipAfterFailure: [...filesInTiers(['integration']).keys()] },
     // Without credentials, the AWS SDK would ask this machine's metadata service.
     env: { AWS_EC2_METADATA_DISABLED: 'true', ...LOOPBACK_ONLY },
     pool: 'forks',
-    // A command that runs in a worker stops V8's young generation from growing, which would slow all later tests.
-    execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32'],
+    execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32', `--require=${LARGE_HEAP}`],
     // Much of the time is spent waiting for cloud fakes and elections, so two cores can run three files at once.
     maxWorkers: 3,
     // These limits only catch hangs, so they leave room for a low priority on a slow, busy machine.

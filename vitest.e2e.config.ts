@@ -30,7 +30,7 @@ export default defineConfig({
     include: isLarge ? LARGE : E2E,
     exclude: LEFT_OUT,
     globalSetup: ['test/e2e/setup.ts'],
-    setupFiles: ['test/skip-after-failure.ts'],
+    setupFiles: ['test/skip-after-failure.ts', 'test/cpu-time.ts'],
     // Without credentials, the AWS SDK would ask this machine's metadata service.
     env: { AWS_EC2_METADATA_DISABLED: 'true' },
     pool: 'forks',

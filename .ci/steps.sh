@@ -30,6 +30,7 @@ begin() {
 
   results=$(mktemp -d /tmp/belt-ci.XXXXXX) && chmod 1777 "$results" && : >"$results/steps.tsv" || exit 1
   export CI=true
+  cpu_at_begin=$(machine_cpu)
   trap finish EXIT
   trap 'exit 130' INT TERM HUP
 }
@@ -40,7 +41,7 @@ finish() {
   jobs -pr | xargs -r kill 2>/dev/null
   # An engine that was already running belongs to someone else.
   [ -z "${owns_engine-}" ] || .ci/engine stop >/dev/null 2>&1
-  node scripts/sum-results.ts "$results" "$SECONDS" || status=1
+  node scripts/sum-results.ts "$results" "$SECONDS" "$(($(machine_cpu) - cpu_at_begin))" || status=1
   rm -rf "$results"
   exit "$status"
 }
@@ -48,18 +49,27 @@ finish() {
 # The command prefix of every step. This one ends the step together with the shell that started it.
 launcher=(setpriv --pdeathsig TERM)
 
+# Prints the CPU seconds that the whole machine has used, including containers and agents.
+machine_cpu() { awk '$1 == "cpu" { print int(($2 + $3 + $4 + $7 + $8) / 100) }' /proc/stat; }
+
+# A script that runs its arguments, and writes their user and system time to the file $0. It outlasts them on a signal.
+timed='trap : INT TERM; TIMEFORMAT="%0U %0S"; { time "$@" 2>&3 3>&-; } 3>&2 2>"$0"'
+
 # step NAME SECONDS COMMAND...: runs a command and records its duration. The limit only catches hangs, so set it for a
 # machine that is twice as slow as yours.
 step() {
-  local name=$1 limit=$2 start=$SECONDS status=0 outcome='done'
+  local name=$1 limit=$2 start=$SECONDS status=0 outcome='done' times cpu_at_start
   shift 2
+  times=$(mktemp "$results/times-XXXXXX") || return
+  cpu_at_start=$(machine_cpu)
   echo "=== $name"
   # Bash runs a trap during `wait`, but not during a foreground command. A background command would ignore Ctrl-C.
-  "${launcher[@]}" env --default-signal=INT,QUIT timeout --kill-after=20 "$limit" "$@" </dev/null &
+  "${launcher[@]}" env --default-signal=INT,QUIT timeout --kill-after=20 "$limit" bash -c "$timed" "$times" "$@" </dev/null &
   wait $! || status=$?
   case $status in 0) ;; 124) outcome='FAILED (timed out)' ;; *) outcome="FAILED (exit $status)" ;; esac
   echo "=== $name: $outcome after $((SECONDS - start)) s"
   printf '%s\t%s\t%s\t%s\t%s\n' "$name" "$((SECONDS - start))" "$limit" "$status" "${BELT_TEST_RESULTS-}" >>"$results/steps.tsv"
+  printf '%s\t%s\t%s\n' "$name" "$(awk 'END { print $1 + $2 }' "$times")" "$(($(machine_cpu) - cpu_at_start))" >>"$results/cpu.tsv"
   return "$status"
 }
 

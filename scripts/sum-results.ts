@@ -1,8 +1,8 @@
 /**
- * `sum-results.ts FOLDER SECONDS` ends a CI run with its times, its failures and `N passed, N failed, N skipped`.
- * FOLDER has the `steps.tsv` of `.ci/steps.sh`. A missing or empty report is a failure, and so is a skip that
- * `test/skips.json` does not list. Failures come last, because often only the end of a log is kept. Those of earlier runs
- * on the same commit, in `earlier-failures.tsv`, are listed too, but do not count.
+ * `sum-results.ts FOLDER SECONDS CPU_SECONDS` ends a CI run with its times, its failures and
+ * `N passed, N failed, N skipped`. FOLDER has the `steps.tsv` and `cpu.tsv` of `.ci/steps.sh`. A missing or empty report
+ * is a failure, and so is a skip that `test/skips.json` does not list. Failures come last, because often only the end of
+ * a log is kept. Those of earlier runs on the same commit, in `earlier-failures.tsv`, are listed too, but do not count.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -25,7 +25,7 @@ const ALLOWED = JSON.parse(readFileSync(new URL('../test/skips.json', import.met
 
 const failures: string[] = [];
 const skipReasons: string[] = [];
-const fileTimes: { readonly seconds: number; readonly label: string }[] = [];
+const fileTimes: { readonly seconds: number; readonly cpu: number; readonly label: string }[] = [];
 let passed = 0;
 
 /** Keeps both ends of a long message, because a command prints its error after its progress. */
@@ -47,11 +47,18 @@ function listedReason(step: string, file: string, name: string): string | undefi
     ?.reason;
 }
 
+/** Each test has the total of its file so far, from `test/cpu-time.ts`. */
+function cpuOf({ assertionResults }: JsonTestResult): number {
+  const totals = assertionResults.map(({ meta }) => (meta as { fileCpuSeconds?: number })?.fileCpuSeconds ?? 0);
+  return Math.round(Math.max(0, ...totals));
+}
+
 function addFile(step: string, result: JsonTestResult): void {
   const file = result.name.replace(/^.*\/(?=test\/)/, '');
   const hasFailed = result.status === 'failed';
   const failuresBefore = failures.length;
-  fileTimes.push({ seconds: Math.round((result.endTime - result.startTime) / 1000), label: `${file} (${step})` });
+  const seconds = Math.round((result.endTime - result.startTime) / 1000);
+  fileTimes.push({ seconds, cpu: cpuOf(result), label: `${file} (${step})` });
   for (const { status, fullName, failureMessages } of result.assertionResults) {
     if (status === 'passed') passed += 1;
     else if (status === 'failed') fail(`${file}: ${fullName}`, failureMessages?.[0]);
@@ -84,9 +91,11 @@ function addStep([step = '', , , status, report]: readonly string[]): void {
   if (status !== '0') fail(`step ${step} ${status === '124' ? 'timed out' : `exited with ${status}`}`);
 }
 
-const row = (figure: number | string, text: string): void => console.log(`${String(figure).padStart(7)}  ${text}`);
+function row(figures: readonly (number | string)[], text: string): void {
+  console.log(`${figures.map((figure) => String(figure).padStart(7)).join('  ')}  ${text}`);
+}
 
-const [folder = '.', totalSeconds = ''] = process.argv.slice(2);
+const [folder = '.', totalSeconds = '', totalCpu = ''] = process.argv.slice(2);
 const earlier = path.join(folder, 'earlier-failures.tsv');
 if (existsSync(earlier)) for (const step of stepsIn(earlier)) addStep(step);
 const earlierFailures = failures.splice(0);
@@ -94,19 +103,24 @@ passed = 0;
 skipReasons.length = 0;
 fileTimes.length = 0;
 
-console.log('\nSECONDS  LIMIT  STEP');
+// A step that passed in an earlier run has no CPU time.
+const cpuFile = path.join(folder, 'cpu.tsv');
+const cpuRows = existsSync(cpuFile) ? stepsIn(cpuFile) : [];
+
+console.log('\nSECONDS    LIMIT      CPU  MACHINE  STEP');
 for (const step of stepsIn(path.join(folder, 'steps.tsv'))) {
   const [name, seconds = '', limit = '', status] = step;
-  row(seconds, `${limit.padStart(5)}  ${name}${status === '0' ? '' : '  FAILED'}`);
+  const [, cpu = '', machine = ''] = cpuRows.find(([one]) => one === name) ?? [];
+  row([seconds, limit, cpu, machine], `${name}${status === '0' ? '' : '  FAILED'}`);
   addStep(step);
 }
-row(totalSeconds, '       total');
+row([totalSeconds, '', '', totalCpu], 'total');
 
-if (fileTimes.length > 0) console.log('\nSECONDS  SLOWEST FILES');
-for (const { seconds, label } of fileTimes.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES))
-  row(seconds, label);
+if (fileTimes.length > 0) console.log('\nSECONDS      CPU  SLOWEST FILES');
+for (const { seconds, cpu, label } of fileTimes.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES))
+  row([seconds, cpu], label);
 if (skipReasons.length > 0) console.log('\nSKIPPED  REASON');
-for (const [reason, all] of Map.groupBy(skipReasons, String)) row(all.length, reason);
+for (const [reason, all] of Map.groupBy(skipReasons, String)) row([all.length], reason);
 
 console.log();
 for (const failure of earlierFailures) console.log(`FAILED IN AN EARLIER RUN: ${failure}`);

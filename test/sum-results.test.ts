@@ -18,13 +18,19 @@ function summarize({
   const folder = mkdtempSync(path.join(tmpdir(), 'belt-results-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(`${folder}/steps.tsv`, `${step}\t1\t9\t${code}\t${folder}/report.json\n`);
+  writeFileSync(`${folder}/cpu.tsv`, `${step}\t5\t6\n`);
   if (tests !== null) {
-    const assertionResults = tests.map((one) => ({ status: one, fullName: 'title', failureMessages: [error] }));
+    const assertionResults = tests.map((one, at) => ({
+      status: one,
+      fullName: 'title',
+      failureMessages: [error],
+      meta: { fileCpuSeconds: 2 * (at + 1) },
+    }));
     const testResults = [{ name: `/clone/${file}`, status, startTime: 0, endTime: 1, assertionResults }];
     const numPassedTests = tests.filter((one) => one === 'passed').length;
     writeFileSync(`${folder}/report.json`, JSON.stringify({ numPassedTests, testResults }));
   }
-  return spawnSync(process.execPath, ['scripts/sum-results.ts', folder, '1'], { encoding: 'utf8' });
+  return spawnSync(process.execPath, ['scripts/sum-results.ts', folder, '1', '7'], { encoding: 'utf8' });
 }
 
 const tests = ['passed', 'skipped'];
@@ -54,6 +60,11 @@ test("the CI summary shows a command's error after long progress output", () => 
 
   const { stdout } = summarize({ status: 'failed', tests: ['passed', 'failed'], error });
   expect(stdout).toMatch(/belt deploy: exit 3\n.*belt: vps0 did not respond\n +at \/clone\/test\/a.test.ts:7:3\n/s);
+});
+
+test('the CI summary has the CPU time of each step and file', () => {
+  const { stdout } = summarize({ tests: ['passed', 'passed'] });
+  expect(stdout).toMatch(/ 1 +9 +5 +6 +test\n +1 +7 +total\n.* 0 +4 +test\/a.test.ts/s);
 });
 
 test('every listed skip has a reason, and its file exists', () => {
