@@ -2,7 +2,7 @@
  * Which suite each test file belongs to. A new file gets its tier from its folder or its name (test/README.md), and
  * needs no entry here.
  */
-import { globSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
 /** Whole scenarios on `local`, on the cloud fakes and on clusters of agents. */
@@ -114,7 +114,7 @@ const GATED = [
   ...filesMatching(['test/crash/{create,recovery,swarm}.test.ts']),
 ];
 
-/** Integration and end-to-end files that `.ci/run` leaves to `.ci/search deferred`. */
+/** Files that `.ci/run` leaves to `.ci/search deferred`. nightly.ts does the same for single tests. */
 const NIGHTLY = [
   ...filesMatching(['test/**/*.nightly.test.ts']),
   // Long scenarios on each cloud's fake. CI runs the drivers' own tests, conformance, faults and the firewall rules.
@@ -176,11 +176,37 @@ const NIGHTLY = [
   'test/sessions/local-second-lines.test.ts',
   // Builds a Next.js application. CI runs the same verdict on a plain server.
   'test/domains/real/next.test.ts',
+  // Outdated folders. CI runs every command from one in any-folder/, and the simulator recovers from them.
+  ...filesMatching(['test/sessions/local-{outdated-recovery,outdated-backup,early-folder,other-folder}.test.ts']),
+  'test/cli/other-folder.test.ts',
+  // Variants of a recovery. CI runs rebuilds and restores on real agents and engines, and the simulator's stories.
+  ...filesMatching(['test/sessions/{one-manager-returns,after-recovery,lost-swarm}.test.ts']),
+  ...filesMatching(['test/sessions/local-{newest-backup,restore-foreign,unfinished-restore}.test.ts']),
+  // Hosts that were rebuilt, or belong to another cluster. CI runs their verdicts in test/bootstrap.
+  ...filesMatching(['test/sessions/{foreign-host,rebuilt-machine}.test.ts']),
+  // Processes that are frozen or killed. CI runs the Raft simulator, and kills managers in local-life.test.ts.
+  ...filesMatching(['test/faults/{agent,raft}-faults.test.ts']),
+  'test/sessions/frozen-manager.test.ts',
+  'test/crash/upgrade.test.ts',
+  // Earlier releases. CI upgrades one server and restores their backups, and the gate upgrades a cluster.
+  ...filesMatching(['test/release/{mixed-versions,first-release}.test.ts']),
+  'test/formats/local-released-backup.test.ts',
+  // Check the fakes and the manual's example. CI runs conformance, flows and first commands on every fake.
+  'test/fakes/independent-clients.test.ts',
+  'test/clouds/docs-example.test.ts',
 ];
+
+/** Files of which `.ci/run` runs only a part. */
+function partlyNightly(): string[] {
+  const sourceOf = (file: string): string => readFileSync(path.join(path.dirname(import.meta.dirname), file), 'utf8');
+  return filesMatching(['test/**/*.test.ts', ...E2E]).filter((file) => /\/nightly\.ts';$/m.test(sourceOf(file)));
+}
 
 export const DEFERRED = [...GATED, 'test/e2e/book.e2e.ts', ...NIGHTLY];
 
-export const LEFT_OUT = process.env['BELT_TEST_DEFERRED'] === 'skip' ? DEFERRED : [];
+export const SKIPS_DEFERRED = process.env['BELT_TEST_DEFERRED'] === 'skip';
+
+export const LEFT_OUT = SKIPS_DEFERRED ? DEFERRED : [];
 
 interface Suite {
   /** The arguments of Node.js. */
@@ -190,7 +216,7 @@ interface Suite {
 
 const VITEST = 'scripts/test.ts';
 const ON_ENGINES = ['--config', 'vitest.e2e.config.ts'];
-const deferred = (suffix: string): string[] => NIGHTLY.filter((file) => file.endsWith(suffix));
+const deferred = (suffix: string): string[] => [...NIGHTLY, ...partlyNightly()].filter((file) => file.endsWith(suffix));
 
 /** What `npm run suite -- NAME` starts. test/README.md and test/e2e/README.md describe each. */
 export const SUITES: Readonly<Record<string, Suite>> = {

@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { installTools, listProcesses, parseProcesses } from '../../drivers/local/portable.ts';
 import { initStack } from '../../src/operations/stacks/init-stack.ts';
+import { nightlyTest } from '../nightly.ts';
 import { BELT } from '../program.ts';
 
 /** Programs that every Mac has. timeout, setsid and sha256sum are not among them. */
@@ -18,7 +19,7 @@ function scratch() {
   return folder;
 }
 
-test("the README's fleet example runs on one address without GNU tools", { timeout: 300_000 }, async () => {
+nightlyTest("the README's fleet example runs on one address without GNU tools", { timeout: 300_000 }, async () => {
   const cwd = scratch();
   const bin = path.join(cwd, 'bin');
   const which = (name) => execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim();

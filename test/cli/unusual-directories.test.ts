@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { atNight } from '../nightly.ts';
 import { BELT } from '../program.ts';
 
 const root = mkdtempSync(path.join(tmpdir(), 'belt-odd-'));
@@ -56,7 +57,7 @@ test.each<[string, string, RegExp]>([
   expect(output.says).not.toMatch(/Internal error|^ {4}at /m);
 });
 
-test.each(["it's", 'a"b', 'w\\"x', 'back\\slash', '50%h', '$x y'])(
+test.each(['w\\"x', '50%h', ...atNight("it's", 'a"b', 'back\\slash', '$x y')])(
   'ssh finds the keys in a directory named %s',
   (name) => {
     const output = runShell(

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { startDigitalOcean, type DigitalOceanFake } from '../fakes/digitalocean/service.ts';
 import { startHosts } from '../fakes/hosts.ts';
+import { nightlyTest } from '../nightly.ts';
 import { callsOf } from './at-limits.ts';
 import { digitalOceanLine } from './cloud-lines.ts';
 import { commandLine, rows, type CommandLine, type Ran } from './command-line.ts';
@@ -73,19 +74,23 @@ describe('belt doctor', () => {
     expect(droplets.size).toBe(2);
   }, 120_000);
 
-  test('takes the machines in again after the state was lost', async () => {
-    rmSync(path.join(line.folder, '.belt/default/state.json'));
-    expect((await belt('cluster new default')).exit).toBe(0);
-    expect(
-      rows((await belt('doctor')).stdout.split('\n\n')[0] ?? '')
-        .slice(1)
-        .map((row) => row[0]),
-    ).toEqual(['unknown machine', 'unknown machine']);
-    expect((await belt('doctor --adopt')).exit).toBe(0);
-    expect(Object.keys(line.state('default').machines)).toHaveLength(2);
-    expect((await belt('rm node[1:3] --yes')).exit).toBe(0);
-    expect(fake.account.droplets.size).toBe(0);
-  }, 120_000);
+  nightlyTest(
+    'takes the machines in again after the state was lost',
+    async () => {
+      rmSync(path.join(line.folder, '.belt/default/state.json'));
+      expect((await belt('cluster new default')).exit).toBe(0);
+      expect(
+        rows((await belt('doctor')).stdout.split('\n\n')[0] ?? '')
+          .slice(1)
+          .map((row) => row[0]),
+      ).toEqual(['unknown machine', 'unknown machine']);
+      expect((await belt('doctor --adopt')).exit).toBe(0);
+      expect(Object.keys(line.state('default').machines)).toHaveLength(2);
+      expect((await belt('rm node[1:3] --yes')).exit).toBe(0);
+      expect(fake.account.droplets.size).toBe(0);
+    },
+    120_000,
+  );
 });
 
 test('hosts that exist already: adopted by name and by turn, down ones named, forgotten and never touched', async () => {

@@ -9,40 +9,45 @@ import { cloudFixture } from '../cli/cloud-fixture.ts';
 import { hetznerFixture, range } from '../drivers/hetzner/fixture.ts';
 import { never } from '../drivers/order.ts';
 import { FAST_HETZNER, startHetzner } from '../fakes/hetzner/service.ts';
+import { nightlyTest } from '../nightly.ts';
 import { cloudWithAgents } from './cloud-with-agents.ts';
 
 const EVERY_MS = 30_000;
 const HOUR_MS = 3_600_000;
 
-test('a controller that watches 1,000 machines uses at most a quarter of the rate limit', async () => {
-  const { driver, fake, pace, create } = await hetznerFixture();
-  // The local driver's regions stand for one location.
-  const cloud = Object.assign(Object.create(driver), {
-    types: async (signal) => (await driver.types(signal)).map((type) => ({ ...type, regions: null })),
-  });
-  const { belt, declare, tag } = cloudWithAgents(cloud);
-  declare(
-    "  mg: { role: manager, topology: 1/1, regions: [fsn1], size: 4gb, names: 'mg[1:3]' }\n" +
-      "  web: { count: 1, regions: [fsn1], size: 4gb, names: 'web[1:3]', update: { healthy_for: 0s } }\n",
-  );
-  expect(await belt('apply --yes')).toMatchObject({ exit: 0 });
-  // These have no agents, but each check lists them.
-  expect((await create(range('node', 998), 'fsn1', tag())).ids).toHaveLength(998);
-  takeRestMs();
-  const before = fake.total();
-  expect(before).toBeLessThan(1_400);
-  let elapsedMs = 0;
-  while (elapsedMs < HOUR_MS / 4) {
-    expect(await belt('keep --once')).toMatchObject({ exit: 0 });
-    const intervalMs = Math.max(EVERY_MS, takeRestMs());
-    expect(intervalMs).toBeLessThan(120_000);
-    await pace.sleep(intervalMs, never);
-    elapsedMs += intervalMs;
-  }
-  const perHour = ((fake.total() - before) * HOUR_MS) / elapsedMs;
-  expect(perHour).toBeLessThanOrEqual(3_600 / 4);
-  expect(fake.throttled()).toBe(0);
-}, 180_000);
+nightlyTest(
+  'a controller that watches 1,000 machines uses at most a quarter of the rate limit',
+  async () => {
+    const { driver, fake, pace, create } = await hetznerFixture();
+    // The local driver's regions stand for one location.
+    const cloud = Object.assign(Object.create(driver), {
+      types: async (signal) => (await driver.types(signal)).map((type) => ({ ...type, regions: null })),
+    });
+    const { belt, declare, tag } = cloudWithAgents(cloud);
+    declare(
+      "  mg: { role: manager, topology: 1/1, regions: [fsn1], size: 4gb, names: 'mg[1:3]' }\n" +
+        "  web: { count: 1, regions: [fsn1], size: 4gb, names: 'web[1:3]', update: { healthy_for: 0s } }\n",
+    );
+    expect(await belt('apply --yes')).toMatchObject({ exit: 0 });
+    // These have no agents, but each check lists them.
+    expect((await create(range('node', 998), 'fsn1', tag())).ids).toHaveLength(998);
+    takeRestMs();
+    const before = fake.total();
+    expect(before).toBeLessThan(1_400);
+    let elapsedMs = 0;
+    while (elapsedMs < HOUR_MS / 4) {
+      expect(await belt('keep --once')).toMatchObject({ exit: 0 });
+      const intervalMs = Math.max(EVERY_MS, takeRestMs());
+      expect(intervalMs).toBeLessThan(120_000);
+      await pace.sleep(intervalMs, never);
+      elapsedMs += intervalMs;
+    }
+    const perHour = ((fake.total() - before) * HOUR_MS) / elapsedMs;
+    expect(perHour).toBeLessThanOrEqual(3_600 / 4);
+    expect(fake.throttled()).toBe(0);
+  },
+  180_000,
+);
 
 test('the interval grows with the requests of a check, but not after a change', async () => {
   const fake = await startHetzner({ ...FAST_HETZNER, pageSizeMax: 1 });

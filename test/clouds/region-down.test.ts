@@ -2,11 +2,12 @@
 import { expect, test } from 'vitest';
 
 import { FAILURES, failRegion } from '../fakes/region-outage.ts';
+import { atNight } from '../nightly.ts';
 import { commandLine } from './command-line.ts';
 import { EVERY_CLOUD } from './every-cloud.ts';
 
 /** The clouds with an API in each region. */
-const REGIONAL = ['ec2', 'azure', 'openstack'];
+const REGIONAL = ['ec2', ...atNight('azure', 'openstack')];
 const LIMIT = { timeout: 600_000 };
 const FOREVER = Number.POSITIVE_INFINITY;
 

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { startAddressEcho } from '../fakes/address-echo.ts';
+import { nightlyTest } from '../nightly.ts';
 import { openCloud, REGIONS } from './regional-cloud.ts';
 
 vi.setConfig({ testTimeout: 600_000 });
@@ -37,7 +38,7 @@ test.for(Object.keys(REGIONS))('%s closes what the file no longer lists', async 
   await belt('plan --detailed-exitcode');
 });
 
-test('a firewall that cannot be read is no match, and keeps no other change from being applied', async () => {
+nightlyTest('a firewall that cannot be read is no match, and keeps no other change from being applied', async () => {
   const { belt, cloud, declare } = await openCluster('digitalocean');
   declare('allow_from: [anywhere]\nopen: [443]');
   await belt('apply --yes');

@@ -1,6 +1,7 @@
 /** A database survives its machine. Containers share a page cache, so this shows nothing about a real power loss. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
+import { nightlyTest } from '../nightly.ts';
 import { DiskCluster } from './disk-cluster.ts';
 import { sh, skipReason } from './stage.ts';
 
@@ -39,7 +40,7 @@ describe.skipIf(skipReason !== null)('the failover of a disk', { timeout: 600_00
     expect(await cluster.read('volume ls')).toMatchObject([{ node: successor, copy: 'current' }]);
   });
 
-  test('a machine that is killed under writes loses no acknowledged row', async () => {
+  nightlyTest('a machine that is killed under writes loses no acknowledged row', async () => {
     const { successor } = await failOver((name) => sh('docker', ['kill', cluster.container(name)]));
     expect(await cluster.read('disk ls')).toMatchObject([{ volume: 'shop_data', machine: successor }]);
   });

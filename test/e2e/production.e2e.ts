@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, beforeEach, describe } from 'vitest';
 
+import { atNight } from '../nightly.ts';
 import { application } from './production/application.ts';
 import { backups } from './production/backups.ts';
 import { ProductionCluster } from './production/cluster.ts';
@@ -18,23 +19,23 @@ import { upgrades } from './production/upgrades.ts';
 import { skipReason } from './stage.ts';
 import { composeSample } from './production/compose.ts';
 
-/** In order. Each chapter but the last leaves three healthy managers and two workers. */
-const CHAPTERS = {
+/** In order. Each chapter but the last leaves three healthy managers. From `data` on, they also leave two workers. */
+const CHAPTERS = [
   // These remove what they deploy.
-  stacks,
-  compose: composeSample,
-  monitoring,
-  data,
+  ['stacks', stacks],
+  ['compose', composeSample],
+  ...atNight(['monitoring', monitoring]),
+  ['data', data],
   // These share the stack `app`, and must keep every row of its database.
-  application,
-  upgrades,
-  backups,
-  rebuild,
-  controller,
-  rotation,
-  restore,
-  removal,
-};
+  ['application', application],
+  ['upgrades', upgrades],
+  ['backups', backups],
+  ...atNight(['rebuild', rebuild]),
+  ['controller', controller],
+  ['rotation', rotation],
+  ['restore', restore],
+  ['removal', removal],
+];
 
 describe.skipIf(skipReason !== null)('production', { timeout: 900_000 }, () => {
   const cluster = new ProductionCluster(process.env['BELT_E2E_KEEP']);
@@ -43,5 +44,5 @@ describe.skipIf(skipReason !== null)('production', { timeout: 900_000 }, () => {
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.printDiagnostics()));
   afterAll(() => cluster.close());
 
-  for (const [name, chapter] of Object.entries(CHAPTERS)) describe(`${name}:`, () => chapter(cluster));
+  for (const [name, chapter] of CHAPTERS) describe(`${name}:`, () => chapter(cluster));
 });

@@ -4,6 +4,7 @@ import path from 'node:path';
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
+import { nightlyTest } from '../nightly.ts';
 import { StockSite } from '../vm/stock/site.ts';
 import { send, underLoad } from './site-server.ts';
 import { skipReason, until } from './stage.ts';
@@ -67,7 +68,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     expect(await site.s3.keys()).toContainEqual(expect.stringMatching(/\.age$/));
   });
 
-  test('fails no request during an update', async () => {
+  nightlyTest('fails no request during an update', async () => {
     const update = () => site.run('VERSION=2 belt deploy --yes --healthy-for 1s --timeout 14m');
     const results = await underLoad([target('version')], update, { pauseMs: 200 });
 
@@ -75,7 +76,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     expect(new Set(results.map(({ answer }) => answer))).toEqual(new Set(['1\n', '2\n']));
   });
 
-  test('rotates the SSH key that its tunnel uses', async () => {
+  nightlyTest('rotates the SSH key that its tunnel uses', async () => {
     const publicKey = () => readFileSync(path.join(site.folder, '.belt/default/ssh_key.pub'), 'utf8').split(' ')[1];
     const previous = publicKey();
     await site.run('belt ssh-key rotate --yes');
@@ -85,7 +86,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     expect(authorized).not.toContain(previous);
   });
 
-  test('is back after a reboot', async () => {
+  nightlyTest('is back after a reboot', async () => {
     await site.servers.reboot(0);
 
     await awaitRows();
@@ -93,7 +94,7 @@ describe.skipIf(skipReason !== null)('a stock server', () => {
     await until('the controller is active', 180_000, async () => JSON.parse((await status()).stdout).active === 'vps0');
   });
 
-  test('is lost, and another server serves every row at the same URL', async () => {
+  nightlyTest('is lost, and another server serves every row at the same URL', async () => {
     const orders = site.rig.pebble.orders();
     await site.servers.destroy(0);
     at = 1;

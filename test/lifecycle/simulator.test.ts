@@ -1,12 +1,13 @@
+/** Small samples of the searches. `.ci/full` and `.ci/search` run them at full size. */
 import { describe, expect, test } from 'vitest';
 
 import { launch, reportsOf } from './launch.ts';
 
 describe('the lifecycle simulator', () => {
-  test('finds no fault in 60 histories, in which every command succeeds at least once', async () => {
-    const summary = await launch('--seeds', '60');
+  test('finds no fault in 30 histories, in which every command succeeds at least once', async () => {
+    const summary = await launch('--seeds', '30');
     expect(reportsOf(summary)).toBe('');
-    expect(summary.writes).toBeGreaterThan(500);
+    expect(summary.writes).toBeGreaterThan(250);
     expect(summary.commands['service logs'][0]).toBeGreaterThan(0);
     expect(Object.entries(summary.commands).filter(([, exits]) => !exits[0])).toEqual([]);
   });
@@ -37,7 +38,7 @@ describe('the lifecycle simulator', () => {
   });
 
   test('disks keep their rules through kills, cloud faults and random histories', async () => {
-    expect(reportsOf(await launch('--disk-stories', '7'))).toBe('');
+    expect(reportsOf(await launch('--disk-stories', '13'))).toBe('');
     expect(reportsOf(await launch('--disks', '--backups', '--seeds', '3'))).toBe('');
   });
 
@@ -50,15 +51,15 @@ describe('the lifecycle simulator', () => {
   });
 
   test('a disturbed relocation ends with one writer and the newest reachable data', async () => {
-    expect(reportsOf(await launch('--relocations', '53'))).toBe('');
+    expect(reportsOf(await launch('--relocations', '107'))).toBe('');
   });
 
   test('belt recover ends with a healthy cluster, or names what is missing', async () => {
-    expect(reportsOf(await launch('--recover', '17'))).toBe('');
+    expect(reportsOf(await launch('--recover', '37'))).toBe('');
   });
 
   test('a recovery on the smaller side of a partition is safe from the other, and reports every lost write', async () => {
-    const summary = await launch('--partitions', '31', '--failures', '10');
+    const summary = await launch('--partitions', '61', '--failures', '10');
     expect(reportsOf(summary)).toBe('');
     expect(summary.commands.recover[0]).toBeGreaterThan(summary.histories);
     expect(summary.commands.keep[5]).toBeGreaterThan(0);

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
+import { atNight, nightlyTest } from '../nightly.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -34,32 +35,30 @@ describe('a running swarm', () => {
   });
   afterAll(() => site.end());
 
-  test.each([
-    [40 * DAY, 'ahead of'],
-    [-40 * DAY, 'behind'],
-    [3 * HOUR, 'ahead of'],
-    [-3 * HOUR, 'behind'],
-  ])('signs nothing with an offset of %d ms', async (offsetMs, skew) => {
-    const before = credentials();
-    for (const command of [
-      'certs renew mg[0:2]',
-      'certs rotate',
-      'certs operator',
-      'certs operator alice',
-      'cluster export bob.age --to age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p',
-      'swarm join mg0 node1',
-    ]) {
-      const { code, stderr } = await shifted(site, offsetMs, command);
-      expect([command, code === 0, stderr]).toEqual([
-        command,
-        false,
-        expect.stringMatching(/This computer's clock is/),
-      ]);
-      expect(stderr).toContain(skew);
-    }
-    expect(credentials()).toEqual(before);
-    await expectHealthy();
-  });
+  test.each([[3 * HOUR, 'ahead of'], ...atNight([-3 * HOUR, 'behind'], [40 * DAY, 'ahead of'], [-40 * DAY, 'behind'])])(
+    'signs nothing with an offset of %d ms',
+    async (offsetMs, skew) => {
+      const before = credentials();
+      for (const command of [
+        'certs renew mg[0:2]',
+        'certs rotate',
+        'certs operator',
+        'certs operator alice',
+        'cluster export bob.age --to age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p',
+        'swarm join mg0 node1',
+      ]) {
+        const { code, stderr } = await shifted(site, offsetMs, command);
+        expect([command, code === 0, stderr]).toEqual([
+          command,
+          false,
+          expect.stringMatching(/This computer's clock is/),
+        ]);
+        expect(stderr).toContain(skew);
+      }
+      expect(credentials()).toEqual(before);
+      await expectHealthy();
+    },
+  );
 
   test('recover and certs ls judge by the time of the managers', async () => {
     const recovered = await shifted(site, 40 * DAY, 'recover --yes');
@@ -82,14 +81,14 @@ describe('a running swarm', () => {
     await site.done('swarm join mg0 node2');
   });
 
-  test.each([2 * MINUTE, -2 * MINUTE])('accepts an offset of %d ms', async (offsetMs) => {
+  test.each([-2 * MINUTE, ...atNight(2 * MINUTE)])('accepts an offset of %d ms', async (offsetMs) => {
     for (const command of ['certs renew mg[0:2]', 'certs operator', 'certs rotate', 'swarm join mg0 node3'])
       expect([command, await shifted(site, offsetMs, command)]).toMatchObject([command, { code: 0 }]);
     await expectHealthy();
   });
 });
 
-test('a cluster that was created with a clock in the future works once the clock is correct', async () => {
+nightlyTest('a cluster that was created with a clock in the future works once the clock is correct', async () => {
   const site = new CrashSite();
   try {
     await shifted(site, 40 * DAY, 'create 512mb mg0');

@@ -11,6 +11,7 @@ import { BeltError } from '../../src/errors.ts';
 import type { Driver } from '../../src/provision/driver.ts';
 import { agentCacheIn } from '../../src/swarm/client/agent-cache.ts';
 import { createAgentClient } from '../../src/swarm/client/agent-client.ts';
+import { nightlyTest } from '../nightly.ts';
 
 const CLUSTER_FILE = `cluster: shop
 driver: local
@@ -76,28 +77,32 @@ function slowCloud({ beforeJoin = async (_machine) => {}, install = executeBoots
   return { cwd, belt, booting, refused, ordered, destroyAll, readyNodes, agents };
 }
 
-test('apply and restore do not wait for a machine that is still booting', async () => {
-  const { belt, booting, ordered, destroyAll, readyNodes, agents } = slowCloud();
-  booting.add('mg2').add('node2');
-  const applying = belt('apply --yes');
-  await vi.waitFor(() => expect(agents().bootstrapped.toSorted()).toEqual(['mg0', 'mg1', 'node1']), POLL);
-  expect(ordered).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
-  expect(agents().managers).toEqual([]);
-  booting.delete('mg2');
-  await vi.waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1']), POLL);
-  booting.delete('node2');
-  expect(await applying).toMatchObject({ exit: 0 });
-  expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
+nightlyTest(
+  'apply and restore do not wait for a machine that is still booting',
+  async () => {
+    const { belt, booting, ordered, destroyAll, readyNodes, agents } = slowCloud();
+    booting.add('mg2').add('node2');
+    const applying = belt('apply --yes');
+    await vi.waitFor(() => expect(agents().bootstrapped.toSorted()).toEqual(['mg0', 'mg1', 'node1']), POLL);
+    expect(ordered).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
+    expect(agents().managers).toEqual([]);
+    booting.delete('mg2');
+    await vi.waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1']), POLL);
+    booting.delete('node2');
+    expect(await applying).toMatchObject({ exit: 0 });
+    expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
 
-  expect(await belt('backup create')).toMatchObject({ exit: 0 });
-  await destroyAll();
-  booting.add('node2');
-  const restoring = belt('backup restore latest --create --yes');
-  await vi.waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1']), POLL);
-  booting.delete('node2');
-  expect(await restoring).toMatchObject({ exit: 0 });
-  expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
-}, 300_000);
+    expect(await belt('backup create')).toMatchObject({ exit: 0 });
+    await destroyAll();
+    booting.add('node2');
+    const restoring = belt('backup restore latest --create --yes');
+    await vi.waitFor(async () => expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1']), POLL);
+    booting.delete('node2');
+    expect(await restoring).toMatchObject({ exit: 0 });
+    expect(await readyNodes()).toEqual(['mg0', 'mg1', 'mg2', 'node1', 'node2']);
+  },
+  300_000,
+);
 
 test('workers join while a manager is still joining', async () => {
   const slowJoin = Promise.withResolvers<void>();

@@ -7,6 +7,7 @@ import { afterAll, expect, test } from 'vitest';
 
 import { previewRecover, recover } from '../../src/library.ts';
 import { CrashSite } from '../crash/crash.ts';
+import { nightlyTest } from '../nightly.ts';
 import { MAIN } from '../program.ts';
 import { continueAfterRecovery } from '../after-recovery.ts';
 
@@ -83,7 +84,7 @@ test('belt recover starts a manager, and recreates another and a worker', { time
   expect(JSON.parse(await site.done('recover --json'))).toMatchObject({ summary: '', steps: [] });
 });
 
-test('a datacenter is lost', { timeout: 300_000 }, async () => {
+nightlyTest('a datacenter is lost', { timeout: 300_000 }, async () => {
   await site.done('kill --yes mg2 node3');
   script(site, example('datacenter-lost'), 'a');
   expect(await nodes(site)).toEqual([
@@ -91,7 +92,7 @@ test('a datacenter is lost', { timeout: 300_000 }, async () => {
   ]);
 });
 
-test('everything is lost, and the folder too', { timeout: 300_000 }, async () => {
+nightlyTest('everything is lost, and the folder too', { timeout: 300_000 }, async () => {
   await site.done('backup create');
   const printed = await site.done('backup script');
   const machines = JSON.parse(await site.done('ls --json')) as { name: string }[];
@@ -108,7 +109,7 @@ test('everything is lost, and the folder too', { timeout: 300_000 }, async () =>
   await last.done(`rm --yes --force ${machines.map(({ name }) => name).join(',')}`);
 });
 
-test('everything is lost, and is restored on another cloud', { timeout: 300_000 }, async () => {
+nightlyTest('everything is lost, and is restored on another cloud', { timeout: 300_000 }, async () => {
   const backups = path.join(site.folder, '.belt/default/backups');
   const mixed = await otherSite.belt(['backup', 'restore', '--from', backups, '--folder-only', '--create']);
   expect(mixed).toMatchObject({ code: 2, stderr: expect.stringContaining('cannot be used with') });

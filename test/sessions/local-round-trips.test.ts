@@ -4,6 +4,7 @@ import { afterAll, expect, onTestFinished, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
 import { withTimeouts } from '../e2e/timeouts.ts';
+import { atNight } from '../nightly.ts';
 import { countRoundTrips, expectAtMost } from '../round-trips/count.ts';
 
 const site = new CrashSite();
@@ -96,10 +97,7 @@ test('form joins its managers together', { timeout: 600_000 }, async () => {
   expectAtMost(await countCalls(own, 'swarm form 5/1 mg[0:4]'), LIMITS.form);
 });
 
-test.for([
-  { managers: 1, workers: 1, added: 2 },
-  { managers: 3, workers: 5, added: 4 },
-])(
+test.for([{ managers: 1, workers: 1, added: 2 }, ...atNight({ managers: 3, workers: 5, added: 4 })])(
   'apply stays within the same limits for $managers + $workers nodes, and $added more of each role',
   { timeout: 600_000 },
   async ({ managers, workers, added }) => {

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import { CrashSite } from '../crash/crash.ts';
+import { nightlyTest } from '../nightly.ts';
 
 let site;
 let empty;
@@ -49,7 +50,7 @@ test('recover applies a revocation and settings that no backup has', async () =>
   expect(config).not.toContain('198.51.100.66');
 });
 
-test('an older backup gets the revocation of a newer one, after the destination has missed it', async () => {
+nightlyTest('an older backup gets the revocation of a newer one, after the destination has missed it', async () => {
   renameSync(at('safe'), at('unmounted'));
   expect(await site.quick('certs revoke alice')).toMatchObject({ code: 3 });
   expect(await site.done('certs ls')).toMatch(/alice .*revoked/);
@@ -59,18 +60,18 @@ test('an older backup gets the revocation of a newer one, after the destination 
   expect(await loseMachinesAndRestore('backup restore first --create')).toMatchObject(REVOKED);
 });
 
-test('a certificate that was not revoked works after the restore', async () => {
+nightlyTest('a certificate that was not revoked works after the restore', async () => {
   expect(await loseMachinesAndRestore('recover')).toMatchObject({ code: 0 });
 });
 
-test('a revocation also reaches an earlier destination', async () => {
+nightlyTest('a revocation also reaches an earlier destination', async () => {
   await site.done(`backup create --to ${at('newer')} --yes`);
   await site.done('certs revoke alice');
 
   expect(await loseMachinesAndRestore('backup restore first --create')).toMatchObject(REVOKED);
 });
 
-test("a colleague's revocation reaches the shared directory once they have approved it", async () => {
+nightlyTest("a colleague's revocation reaches the shared directory once they have approved it", async () => {
   const colleague = new CrashSite(site);
   try {
     const isShared = (file) => path.basename(file) !== 'backup-destination.json';

@@ -5,6 +5,7 @@ import { afterAll, expect, test } from 'vitest';
 
 import type { Step } from '../../src/planning/steps/step.ts';
 import { CrashSite } from '../crash/crash.ts';
+import { nightlyTest } from '../nightly.ts';
 
 const site = new CrashSite();
 const declared = new CrashSite();
@@ -39,7 +40,7 @@ test('apply executes the steps that plan prints', { timeout: 240_000 }, async ()
   expect(await apply(3, 1)).toContain('destroy web2');
 });
 
-test('commands execute the steps that --dry-run prints', { timeout: 240_000 }, async () => {
+nightlyTest('commands execute the steps that --dry-run prints', { timeout: 240_000 }, async () => {
   await site.done('create 512mb mg[1:3],node[1:4]');
   expect(await stepsOf('swarm form 3/1 mg[1:3]')).toContain('init mg1');
   expect(await stepsOf('swarm join mg1 node[1:4]')).toContain('join node1 node2 node3 node4');

@@ -49,6 +49,7 @@ export function data(cluster) {
       .sort();
 
   test('a named volume, a bind mount and the anonymous volume of a running task survive deployments', async () => {
+    await cluster.apply();
     const workers = await cluster.workers();
     await cluster.belt(`swarm label ${workers} tier=ledger`);
     await cluster.inside('mg0', 'mkdir -p /srv/ledger');

@@ -1,6 +1,7 @@
 /** An application from its Compose file through updates, failures and new nodes. It starts without workers. */
 import { afterAll, expect, test } from 'vitest';
 
+import { nightlyTest } from '../../nightly.ts';
 import { writeWebContext } from '../stack-images.ts';
 import { noMesh, sh, until } from '../stage.ts';
 
@@ -71,6 +72,9 @@ export function stacks(cluster) {
       'hello there $5 first-password\n',
     );
     expect(await json('image ls')).toMatchObject([{ name: IMAGE, status: 'in use', managers: { length: 3 } }]);
+
+    const logOptions = "docker inspect -f '{{.HostConfig.LogConfig.Config}}' $(docker ps -qf name=shop_db)";
+    expect(await cluster.inside((await tasks()).shop_db.node, logOptions)).toContain('max-size:20m');
   });
 
   test('a deployment without changes restarts no task and adds no release', async () => {
@@ -122,7 +126,7 @@ export function stacks(cluster) {
     expect(await json('deploy')).toMatchObject({ release: 2 });
   });
 
-  test('each kind of failure is reported with its real cause', async () => {
+  nightlyTest('each kind of failure is reported with its real cause', async () => {
     const failing = (services) =>
       write('bad.yaml', {
         services: Object.fromEntries(
@@ -168,7 +172,7 @@ export function stacks(cluster) {
     expect((await json('stack ls')).map(({ name }) => name)).toEqual(['shop']);
   });
 
-  test('a deployment that is killed is finished by a rerun, which uploads only the changed layer', async () => {
+  nightlyTest('a deployment that is killed is finished by a rerun, which uploads only the changed layer', async () => {
     writeWebContext(cluster.file('web'), 'two');
     await cluster.shell('docker compose build');
     expect((await json(`image push ${IMAGE}`))[0].uploadedBytes).toBeLessThan(10_000);
@@ -185,7 +189,7 @@ export function stacks(cluster) {
     ]);
   });
 
-  test('a new node pulls the image from the managers, although one of them is gone', async () => {
+  nightlyTest('a new node pulls the image from the managers, although one of them is gone', async () => {
     await cluster.belt('group scale workers=2 --yes');
     const { shop_db: db, shop_web: web } = await tasks();
     const spare = ['mg1', 'mg2', 'mg0'].find((name) => name !== db.node && name !== web.node);
@@ -200,7 +204,7 @@ export function stacks(cluster) {
     await cluster.belt('docker service rm late </dev/null');
   });
 
-  test('prune keeps what a rollback needs, and a rollback brings back the earlier image', async () => {
+  nightlyTest('prune keeps what a rollback needs, and a rollback brings back the earlier image', async () => {
     await cluster.belt('image prune --yes');
     expect((await json('image ls')).map(({ status }) => status)).toEqual(['kept for rollback', 'in use']);
     expect(await cluster.belt('stack rollback shop --healthy-for 2s')).toContain('Deployed release 6');
@@ -208,7 +212,7 @@ export function stacks(cluster) {
     expect(await inDb('cat /data/row')).toBe('kept\n');
   });
 
-  test('an update waits for an old task that holds its host port for longer than 15 s', async () => {
+  nightlyTest('an update waits for an old task that holds its host port for longer than 15 s', async () => {
     const { node } = (await tasks()).shop_web;
     const deploy = (RELEASE, seconds) => {
       const web = {

@@ -1,6 +1,7 @@
 /** Rolling maintenance while the application is in use. */
 import { expect, test } from 'vitest';
 
+import { nightlyTest } from '../../nightly.ts';
 import { patchRepositoryScript } from '../upgrade-packages.ts';
 import { balancer, databaseNode, withRequests, withWrites } from './clients.ts';
 
@@ -14,7 +15,7 @@ export function upgrades(cluster) {
     expect(await balancer(cluster)).toMatchObject({ address, members: [{ health: 'healthy' }, { health: 'healthy' }] });
   });
 
-  test("upgrade --engine installs a new package revision on the leader and on the database's node", async () => {
+  nightlyTest("upgrade --engine installs a new package revision on the leader and on the database's node", async () => {
     const names = [(await cluster.read('swarm status')).leader, await databaseNode(cluster)];
     const onBoth = (script) => Promise.all(names.map((name) => cluster.inside(name, script)));
     const daemons = () => onBoth('systemctl show -p InvocationID --value docker');

@@ -7,6 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 
 import { run } from '../../../src/cli/run.ts';
+import { atNight } from '../../nightly.ts';
 
 const INI = `# A comment
 192.0.2.9:2200
@@ -101,15 +102,15 @@ function loginsByAnsible(cwd, file) {
 
 const hasAnsible = spawnSync('which', ['ansible-inventory']).status === 0;
 
-test.skipIf(!hasAnsible).for([
-  ['hosts', { hosts: INI }],
-  ['hosts.ini', { 'hosts.ini': INI.replaceAll('\n', '\r\n'), ...VARIABLE_FILES }],
-  ['hosts.yml', { 'hosts.yml': YAML }],
-  ['inventory', { inventory: YAML, ...VARIABLE_FILES }],
-  ['inventory/hosts', PROJECT],
-  ['inventory/', PROJECT],
-  ['merged.yml', { 'merged.yml': MERGED }],
-])('%s has the logins that Ansible reads, and passes belt plan', { timeout: 120_000 }, async ([file, files]) => {
+test
+  .skipIf(!hasAnsible)
+  .for([
+    ['hosts.ini', { 'hosts.ini': INI.replaceAll('\n', '\r\n'), ...VARIABLE_FILES }],
+    ['inventory', { inventory: YAML, ...VARIABLE_FILES }],
+    ['inventory/', PROJECT],
+    ['merged.yml', { 'merged.yml': MERGED }],
+    ...atNight(['hosts', { hosts: INI }], ['hosts.yml', { 'hosts.yml': YAML }], ['inventory/hosts', PROJECT]),
+  ])('%s has the logins that Ansible reads, and passes belt plan', { timeout: 120_000 }, async ([file, files]) => {
   const { cwd, belt, written } = project(files);
   expect(await belt(`init shop --inventory ${file} --worker-group all`)).toMatchObject({ exit: 0 });
 
