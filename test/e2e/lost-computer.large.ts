@@ -99,7 +99,7 @@ describe.skipIf(skipReason !== null)('a lost computer', { timeout: 1_800_000 }, 
     expect(await fresh.belt('exec beta -- docker image ls')).not.toContain('belt-host-shell');
     await fresh.belt('swarm upgrade --agent alpha beta --yes');
     expect(await problems()).toContainEqual(expect.objectContaining({ id: 'backup/lost-key', severity: 'critical' }));
-    expect(lockOut.at(-1).text).toMatch(/issued to: .*ci/);
+    expect(await fresh.belt('access')).toMatch(/ci: certificate/);
     expect([(await withToken()).code, (await oldSsh('beta')).code]).toEqual([0, 0]);
     expect(await askWithOldAuthority('alpha')).toBe('OK');
   });
@@ -119,7 +119,8 @@ describe.skipIf(skipReason !== null)('a lost computer', { timeout: 1_800_000 }, 
   test('the printed commands lock out the old SSH key, CA and tokens', async () => {
     const joinToken = () => hosts.on('alpha', 'docker swarm join-token -q manager | cut -d- -f4');
     const before = await joinToken();
-    for (const command of lockOut.flatMap(({ commands }) => commands)) await fresh.belt(command.replace(/^belt /, ''));
+    for (const command of lockOut.flatMap(({ commands }) => commands))
+      await fresh.belt(`${command.replace(/^belt /, '')} --yes`);
 
     for (const name of hosts.names) {
       expect((await oldSsh(name)).stderr).toContain('Permission denied');

@@ -138,7 +138,7 @@ const undoneCheck: ProblemCheck = {
   },
 };
 
-/** A folder from such a backup cannot reach the nodes, and its restore brings the retired CA back. */
+/** A folder from such a backup cannot reach the nodes, and its restore ends with a rotation. */
 const retiredCaCheck: ProblemCheck = {
   scopes: ['backup/retired-ca'],
   async run({ files, read }) {
@@ -147,7 +147,7 @@ const retiredCaCheck: ProblemCheck = {
 
     const createdAt = Date.parse(readPem(readRoots(files)[0] ?? '').validFrom) + BACKDATE_MS;
     if (last.takenAt >= Math.max(createdAt, ...readRetired(files).map(({ at }) => at))) return { problems: [] };
-    const message = `The latest complete backup (${last.id}) has a retired CA, so it cannot recreate a working folder`;
+    const message = `The latest complete backup (${last.id}) has a retired CA, which a restore would have to replace`;
     return { problems: [warning('backup/retired-ca', message, cmd`belt backup create`)] };
   },
 };

@@ -6,7 +6,12 @@ import { updateBackupState } from '../../swarm/backups/record.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { oldScheduleIn } from '../backup-store/cluster-setup.ts';
 import { noteOldSchedule } from '../backup-store/old-schedule.ts';
-import { type DestinationChoice, type OpenDestination, openDestination } from '../backup-store/destination.ts';
+import {
+  type DestinationChoice,
+  keyLocation,
+  type OpenDestination,
+  openDestination,
+} from '../backup-store/destination.ts';
 import { entryFor, readBackupSchedule, storeSecret } from './schedule.ts';
 import type { RestoredCredentials } from '../declaration/resource-kind.ts';
 import type { SavedCluster } from '../declaration/resource-kind.ts';
@@ -15,7 +20,6 @@ import { keyIdOf, writerKeysOf } from '../../swarm/backups/keys.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { sharedKey } from '../backup-store/backup-facts.ts';
 import { identitiesFor } from '../backup-store/backup-files.ts';
-import { keyLocation } from '../backup-store/key-folders.ts';
 import { clusterIdentity } from './cluster-key.ts';
 import { failureIn } from '../../errors.ts';
 import type { SecretChange } from '../controller/setup.ts';

@@ -17,11 +17,12 @@ import { BACKUP_KEY, DESTINATION_FACT, KEY_FACT, learnBackupState, sharedKey } f
 import { claimKey, clusterIdentity, otherKeyError, readClusterKey, warnOfOtherKey } from './cluster-key.ts';
 import {
   type DestinationChoice,
+  keyLocation,
   type OpenDestination,
   openDestination,
   ownDirectory,
 } from '../backup-store/destination.ts';
-import { beside, keyLocation } from '../backup-store/key-folders.ts';
+import { beside } from '../backup-store/key-folders.ts';
 import { writePointer } from '../backup-store/moved-schedule.ts';
 import { addBackupKey, ensureBackupKey } from './new-key.ts';
 

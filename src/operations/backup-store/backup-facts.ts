@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import { BeltError, cmd, failureIn } from '../../errors.ts';
 import { STORE_SETTINGS } from '../../planning/backups/specification.ts';
 import { type Facts, type FactValues, withValues } from '../../planning/facts/fact.ts';
-import { retiredIn } from '../../planning/facts/withdrawals.ts';
+import { retiredIn, unfinishedIn } from '../../planning/facts/withdrawals.ts';
 import { clusterExists } from '../../state/cluster.ts';
 import { type BackupState, readBackupState, type StoredSchedule } from '../../swarm/backups/record.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
@@ -40,7 +40,17 @@ export function sharedKey(facts: Facts): v.InferOutput<typeof SharedKey> | undef
 
 /** Throws `refused`, because a former holder could read the new backup. */
 export function refuseRetiredKey(ws: WorkspaceView, keys: WriterKeys): void {
-  if (!retiredIn(readFactsCache(ws).facts, BACKUP_KEY).includes(keyIdOf(keys))) return;
+  const { facts } = readFactsCache(ws);
+  const retired = retiredIn(facts, BACKUP_KEY);
+  if (!retired.includes(keyIdOf(keys))) return;
+
+  if (!retired.includes(sharedKey(facts)?.id ?? keyIdOf(keys)) && !(BACKUP_KEY in unfinishedIn(facts)))
+    throw new BeltError('refused', 'That backup key is retired, and the cluster has a newer one', {
+      hint: {
+        commands: [cmd`belt cluster export --help`],
+        text: 'Copy the current key from your safe, or import an export with --with-keys.',
+      },
+    });
   throw new BeltError(
     'refused',
     'Backups are paused, because their key is retired. Run belt access finish to replace it',

@@ -28,7 +28,16 @@ import {
 import { ignoreSecrets } from '../keys/secret-files.ts';
 import { claimHash, type FileClaim } from '../../config/consent.ts';
 import { requireApproval } from '../../workspace/consent.ts';
-import { DESTINATION_FACT, learnBackupState, type SharedDestination, sharedDestination } from './backup-facts.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
+import { retiredIds } from '../../workspace/withdrawals.ts';
+import {
+  BACKUP_KEY,
+  DESTINATION_FACT,
+  learnBackupState,
+  type SharedDestination,
+  sharedDestination,
+  sharedKey,
+} from './backup-facts.ts';
 import { clusterFolders, describeClusters } from '../../swarm/backups/clusters.ts';
 import { operatorKeys } from '../../planning/members/members.ts';
 import { readStoreFile } from '../../state/store-file.ts';
@@ -214,6 +223,13 @@ export async function openDestination(
   const hint = mayBeNew ? KEY_OR_EMPTY : undefined;
   const given = owner === undefined && mayBeNew ? await keyForEmpty() : identitiesFor(ws, choice.identity, hint);
   const found = await keyFor(store, given, owner);
+  const later = found === undefined ? await laterKeyIn(ws, { to: parent, access, folder }, given) : null;
+  if (later !== null)
+    return openDestination(
+      ws,
+      { ...choice, ...access, location: later.to },
+      keyForEmpty ?? (async () => later.identities),
+    );
   if (found === undefined)
     throw new BeltError('config', `No key in ${given.file} matches the backups in ${to}`, {
       hint: 'Pass the matching key file with --identity.',
@@ -226,6 +242,34 @@ export async function openDestination(
     keys: found.keys,
     identities: { file: given.file, keys: [found.identity] },
   };
+}
+
+/** The destination without the folder of a later key. */
+export const baseOf = (to: string): string => to.replace(/\/key-[0-9a-f]{16}$/, '');
+
+export const keyLocation = (to: string, keys: WriterKeys): string => `${baseOf(to)}/key-${keyIdOf(keys)}`;
+
+/**
+ * The folder of one of these keys, for an operator who lacks the destination's earlier key, as after a lost computer.
+ * The cluster's current key counts even before its first backup.
+ */
+async function laterKeyIn(
+  ws: WorkspaceView,
+  { to, access, folder }: Pick<OpenDestination, 'to' | 'access'> & { readonly folder: string },
+  given: Identities,
+): Promise<Pick<OpenDestination, 'to' | 'identities'> | null> {
+  const current = clusterExists(ws.home, ws.clusterName) ? sharedKey(readFactsCache(ws).facts)?.id : undefined;
+  for (const key of given.keys) {
+    const keys = await writerKeysOf(key);
+    const location = keyLocation(to, keys);
+    if (location === to) continue;
+
+    const owner = await readOwner((await filesAt(ws, location, access ?? {})).within(folder)).catch(failureIn);
+    const isUsed = owner !== undefined && 'keyId' in owner && owner.keyId === keyIdOf(keys);
+    const isNext = owner === undefined && keyIdOf(keys) === current && retiredIds(ws, BACKUP_KEY).length > 0;
+    if (isUsed || isNext) return { to: location, identities: { ...given, keys: [key] } };
+  }
+  return null;
 }
 
 async function noOwnBackups(root: FileStore, own: string): Promise<BeltError> {

@@ -6,16 +6,12 @@ import { gather } from '../../concurrency/fan-out.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 import { isNotFound } from '../../files/file-store.ts';
 import { REQUEST_CONCURRENCY } from '../../swarm/backups/catalog.ts';
-import { keyIdOf, type WriterKeys, writerKeysOf } from '../../swarm/backups/keys.ts';
+import { writerKeysOf } from '../../swarm/backups/keys.ts';
 import { clusterFolderName, readOwner } from '../../swarm/backups/ownership.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { identitiesFor } from './backup-files.ts';
-import { type DestinationChoice, type OpenDestination, openDestination } from './destination.ts';
+import { baseOf, type DestinationChoice, keyLocation, type OpenDestination, openDestination } from './destination.ts';
 import { filesAt, isStoreUrl, storeAccess } from './store-access.ts';
-
-const baseOf = (to: string): string => to.replace(/\/key-[0-9a-f]{16}$/, '');
-
-export const keyLocation = (to: string, keys: WriterKeys): string => `${baseOf(to)}/key-${keyIdOf(keys)}`;
 
 /** Another location in the same store, without new questions about its endpoint or credentials. */
 export const beside = ({ access }: OpenDestination, location: string, identity?: string): DestinationChoice => ({
@@ -56,7 +52,9 @@ export async function foldersOfKeys(
   const open = async (to: string): Promise<OpenDestination[]> => {
     if (to === opened.to) return [opened];
     try {
-      return [await openDestination(ws, beside(opened, to, identity))];
+      const folder = await openDestination(ws, beside(opened, to, identity));
+      // Without this folder's key, the location leads to a later one.
+      return folder.to === to ? [folder] : [];
     } catch (error) {
       if (isNotFound(error) || isBeltError(error, 'config')) return [];
       throw error;

@@ -36,7 +36,7 @@ export async function leavePointer(
   const reused = isSameEndpoint ? { endpoint, key } : {};
   try {
     const old = await openDestination(ws, { ...reused, identity, location: former.to, shared: former });
-    await writePointer(old, next);
+    if (old.to !== to) await writePointer(old, next);
   } catch (error) {
     ws.tell(
       'old_backup',

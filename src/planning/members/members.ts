@@ -86,7 +86,7 @@ export interface MemberChange {
   readonly summary: string;
 }
 
-export const ROTATION = "rotate the backup, SSH and CA keys, and Docker's CA and join tokens";
+export const ROTATION = 'replace every shared key (then replace your saved copies of backup.key)';
 
 /** One line for each member who is added, changed or removed. It has the key, so that a review covers that too. */
 export function memberChanges(before: Members, after: Members): MemberChange[] {

@@ -180,7 +180,7 @@ export const BACKUP_STORIES = {
     byBob(refused(SCHEDULE, 2)),
     byBob(ok('backup create --to s3://backups/other --new-key')),
     ok('swarm status', "not the cluster's backup key"),
-    ok(CREATE, 'may not open this backup'),
+    refused(CREATE, 5, 'That backup key is retired'),
     refused('backup create --to s3://backups/third', 5, 'different key'),
     byBob(ok('backup schedule --every 1h --to s3://backups/other --timeout 1s')),
     refused(`${CREATE} --new-key`, 5, 'only belt backup schedule'),

@@ -110,7 +110,7 @@ export const RESTORE_STORIES = {
     ok('backup ls'),
     lose(),
     { do: 'flip-object', matching: '/state/' },
-    ok(`${RESTORE} --create`, 'rotate it again'),
+    ok(`${RESTORE} --create`, "will now replace belt's CA", 'has the new keys'),
     HEALTHY,
   ],
   'a restore that fails after it has placed the data reports that backup': [

@@ -12,10 +12,8 @@ import { clusterPublicKey } from '../../../state/cluster.ts';
 import type { Swarm } from '../../../swarm/client/swarm.ts';
 import { journalDecision } from '../../../swarm/records/journal.ts';
 import { authorizedKeysRecord, keysRecord } from '../../../swarm/records/keys.ts';
-import { ownCertificate } from '../../../workspace/cluster-credentials.ts';
 import { keyIdsOf } from '../../../workspace/former-managers.ts';
 import { runPlan } from '../../../workspace/run-plan.ts';
-import { withSwarm } from '../../../workspace/swarm-session.ts';
 import { withLeasedSwarm } from '../../../workspace/with-lease.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { readClusterKey } from '../../backup-schedules/cluster-key.ts';
@@ -69,15 +67,6 @@ async function makeKeyCurrent(ws: Workspace, swarm: Swarm): Promise<void> {
   }));
 }
 
-async function otherHolders(ws: Workspace, swarm: Swarm): Promise<string[]> {
-  const own = ownCertificate(ws.cluster().files).name;
-  const { certificates } = await swarm.cluster('certs.list', {});
-  const names = certificates
-    .filter(({ role, revokedAt, caDropped }) => role === 'operator' && revokedAt === null && !caDropped)
-    .flatMap(({ name }) => (name === null || name === own || name.startsWith('controller.') ? [] : name));
-  return [...new Set(names)].toSorted();
-}
-
 async function regainMachines(base: Workspace, recovery: FolderRecovery): Promise<SkippedNode[]> {
   // The tunnel to the agents may require the key.
   await authorizeWith(base, recovery.login, recovery.machine);
@@ -102,7 +91,7 @@ async function regainMachines(base: Workspace, recovery: FolderRecovery): Promis
 
 /** Asks first. Safe to rerun, which also reaches the machines in `skipped`. */
 export async function recoverFolder(base: Workspace, recovery: FolderRecovery): Promise<RecoveredFolder> {
-  const { manager, machine, records, facts, steps } = recovery;
+  const { manager, machine, steps } = recovery;
   const cluster = manager.config.clusterName;
   const message = `${machine.name} is a manager of cluster ${cluster}. Recreate that cluster's folder here?`;
   await base.ask({ code: 'apply', message, default: false });
@@ -115,15 +104,9 @@ export async function recoverFolder(base: Workspace, recovery: FolderRecovery): 
   await runPlan(base, { steps, actions, managers: null, journal: 'caller', withoutLease: true });
 
   const ws = base.with({ cluster });
-  const docker = facts.swarm?.Cluster;
   const lockOut = lockOutSteps({
     absent: skipped.map(({ name }) => name),
-    hasEngines: records.nodes.some(({ engine }) => engine === 'docker'),
-    hasAutolock: docker?.ID ? docker.Spec?.EncryptionConfig?.AutoLockManagers === true : null,
-    hasController: ws.cluster().state.hasController === true,
-    hasBackups: (await readClusterKey(ws)).exists,
     knowsSshKey: manager.sshKeys.some((key) => key !== ownSshKey(ws)),
-    holders: await withSwarm(ws, ws.cluster(), (swarm) => otherHolders(ws, swarm)),
   });
   return { skipped, warnings: (await lostKeyProblems(ws)).map(problemLine), lockOut };
 }
