@@ -66,11 +66,14 @@ export class RaftRunner {
     this.#events = options.events ?? {};
     this.#defer = options.soon ?? ((act) => void setImmediate(act));
     const { disk, segmentBytes } = options;
+    const startFailures: BeltError[] = [];
+    // The founding write can fail at once, when there is no network yet for `#fail` to close.
+    let onFailed = (error: BeltError): void => void startFailures.push(error);
     this.#storage = new RaftStorage({
       disk,
       ...(segmentBytes === undefined ? {} : { segmentBytes }),
       onDurable: (seq) => this.#durable(seq),
-      onFailed: (error) => this.#fail(error),
+      onFailed: (error) => onFailed(error),
     });
     const { found, isNew } = this.#storage;
     this.#state = found.snapshot === null ? new ReplicatedState() : this.#storage.restore(found.snapshot);
@@ -86,6 +89,12 @@ export class RaftRunner {
     // Number 0 comes before the core's own writes: when one of those is durable, so is this.
     if (founded !== null)
       this.#storage.log.append({ seq: 0, vote: founded.vote, reset: null, entries: founded.entries });
+    if (startFailures[0] !== undefined) {
+      this.#storage.close();
+      throw startFailures[0];
+    }
+
+    onFailed = (error) => this.#fail(error);
     this.#network = options.network((messages) => this.#receive(messages), {
       connected: (member) => this.#node.connected(member),
       ended: (member) => (this.#node.ended(this.#clock.monotonic(), member), this.#soon()),

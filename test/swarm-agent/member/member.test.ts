@@ -245,3 +245,13 @@ describe('leaving', () => {
     expect(failures.map(({ code }) => code)).toEqual(['state_newer']);
   });
 });
+
+test('a founder whose first write fails reports the disk', () => {
+  const group = new Group(['a']);
+  const full = new CrashDisk();
+  full.open = () => {
+    throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
+  };
+
+  expect(() => group.start('a', full)).toThrow(expect.objectContaining({ code: 'disk' }));
+});
