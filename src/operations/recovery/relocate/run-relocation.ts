@@ -122,7 +122,8 @@ async function currentMove(ws: Workspace, request: RelocatingRequest, confirmed:
   return move;
 }
 
-const targetsOf = ({ relocation }: SwarmMove): string =>
+/** The plans from before and after a rebuild list the same moves in different orders. */
+export const targetsOf = ({ relocation }: SwarmMove): string =>
   relocation.moves
     .map(({ name, to }) => `${name} ${to}`)
     .sort()
