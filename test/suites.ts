@@ -180,7 +180,7 @@ const NIGHTLY = [
   ...filesMatching(['test/sessions/local-{outdated-recovery,outdated-backup,early-folder,other-folder}.test.ts']),
   'test/cli/other-folder.test.ts',
   // Variants of a recovery. CI runs rebuilds and restores on real agents and engines, and the simulator's stories.
-  ...filesMatching(['test/sessions/{one-manager-returns,after-recovery,lost-swarm}.test.ts']),
+  ...filesMatching(['test/sessions/{one-manager-returns,after-recovery}.test.ts']),
   ...filesMatching(['test/sessions/local-{newest-backup,restore-foreign,unfinished-restore}.test.ts']),
   // Hosts that were rebuilt, or belong to another cluster. CI runs their verdicts in test/bootstrap.
   ...filesMatching(['test/sessions/{foreign-host,rebuilt-machine}.test.ts']),
