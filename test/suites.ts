@@ -177,7 +177,7 @@ const NIGHTLY = [
   // Builds a Next.js application. CI runs the same verdict on a plain server.
   'test/domains/real/next.test.ts',
   // Outdated folders. CI runs every command from one in any-folder/, and the simulator recovers from them.
-  ...filesMatching(['test/sessions/local-{outdated-recovery,outdated-backup,early-folder,other-folder}.test.ts']),
+  ...filesMatching(['test/sessions/local-{outdated-recovery,outdated-backup,other-folder}.test.ts']),
   'test/cli/other-folder.test.ts',
   // Variants of a recovery. CI runs rebuilds and restores on real agents and engines, and the simulator's stories.
   ...filesMatching(['test/sessions/{one-manager-returns,after-recovery}.test.ts']),
