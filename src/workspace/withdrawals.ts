@@ -8,6 +8,7 @@ import {
   type Unfinished,
   unfinishedIn,
 } from '../planning/facts/withdrawals.ts';
+import type { FactsRecord } from '../swarm-agent/protocol/facts.ts';
 import { readFactsCache } from './facts/cache.ts';
 import { cacheFacts, factsRecord, operatorName } from './facts/learn.ts';
 import { noteFacts } from './facts/publish.ts';
@@ -31,9 +32,16 @@ export async function recordAccess(ws: WorkspaceView, change: AccessChange): Pro
     const all = withValues(known, values, { by: operatorName(ws), at });
     return { ...stored, ...Object.fromEntries(Object.entries(all).filter(([key]) => key in values)) };
   };
-  const { facts } = await withSwarm(ws, ws.cluster(), (swarm) =>
-    factsRecord.merge(swarm, (record, at) => ({ ...record, facts: changed(record.facts, at) }), ws.signal),
-  );
+  const facts = await withSwarm(ws, ws.cluster(), async (swarm) => {
+    let before: Facts = {};
+    const update = (record: FactsRecord, at: number): FactsRecord => {
+      before = record.facts;
+      return { ...record, facts: changed(before, at) };
+    };
+    const after = await factsRecord.merge(swarm, update, ws.signal);
+    await (await import('./facts/journal-facts.ts')).journalFacts(ws, swarm, before, after.facts);
+    return after.facts;
+  });
   await cacheFacts(ws, facts);
 }
 

@@ -18,6 +18,7 @@ import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import type { ClusterState } from '../../state/state.ts';
 import { encodeState } from '../../state/state-file.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { journalDecision } from '../../swarm/records/journal.ts';
 import { requireCorrectClock } from '../../swarm/client/clocks.ts';
 import { renewOwnCertificate } from './renew-own.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
@@ -123,7 +124,12 @@ async function recordIssued(
   certificate: string,
 ): Promise<Pick<IssuedOperator, 'serial' | 'notAfter' | 'earlier'>> {
   const { serial, notAfter } = factsOf(readPem(certificate));
-  const earlier = await withSwarm(ws, ws.cluster(), (swarm) => record(ws, swarm, certificate, { name, serial }));
+  const earlier = await withSwarm(ws, ws.cluster(), async (swarm) => {
+    const others = await record(ws, swarm, certificate, { name, serial });
+    const why = `issue the certificate ${serial} to ${name}`;
+    await journalDecision(swarm, { action: 'certificate', on: [], why }).catch(failureIn);
+    return others;
+  });
   return { serial, notAfter: new Date(notAfter).toISOString(), earlier };
 }
 

@@ -48,13 +48,14 @@ function withEdits(facts: Facts, edits: FactValues, { base, requested, operator 
 type Stored = NonNullable<Awaited<ReturnType<typeof factsRecord.read>>>;
 
 /** Writes the record if it differs, and returns the changed keys. */
-async function storeFacts(client: RecordClient, facts: Facts, stored: Stored): Promise<string[]> {
+async function storeFacts(ws: WorkspaceView, client: RecordClient, facts: Facts, stored: Stored): Promise<string[]> {
   const changed = Object.entries(facts).filter(([key, fact]) => !isSameValue(fact, stored.value.facts[key]));
   if (changed.length === 0) return [];
 
   // The controller comes first, because a rerun only finds the changes that the record lacks.
   await updateControllerConfig(client, Object.fromEntries(changed));
   await factsRecord.write(client, { version: 1, facts }, stored);
+  await (await import('./journal-facts.ts')).journalFacts(ws, client, stored.value.facts, facts);
   return changed.map(([key]) => key);
 }
 
@@ -69,7 +70,7 @@ export async function reconcileFacts(ws: WorkspaceView, client: RecordClient): P
 
   // After a failure, the next publication stores them.
   const facts = newestFacts(stored.value.facts, readFactsCache(ws).facts);
-  const keys = await storeFacts(client, facts, stored).catch(failureIn);
+  const keys = await storeFacts(ws, client, facts, stored).catch(failureIn);
   if (!isBeltError(keys) && keys.length > 0)
     ws.tell('setting_replaced', `The cluster lacked the latest changes of ${keys.join(', ')}, so belt stored them`);
 }
@@ -88,7 +89,7 @@ async function publishOnce(ws: WorkspaceView, client: RecordClient, choose: Fact
   const withdrawals = factsOfChange(edited, changeOfEdits(known, edited, Object.keys(edits)), at);
   const facts = withValues(edited, { ...choose(known), ...withdrawals }, { by: operator, at });
 
-  const changed = await storeFacts(client, facts, stored);
+  const changed = await storeFacts(ws, client, facts, stored);
   if (changed.some(isAccessKey)) ws.unsaved.hasAccessChange = true;
 
   updateFactsCache(ws, (latest) => ({

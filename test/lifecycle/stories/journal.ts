@@ -26,6 +26,11 @@ export const JOURNAL_STORIES = {
     ok('recover'),
     byBob(ok(JOURNAL, '02:0\\d:\\d\\dZ +belt kill +node3 +done[^]*04:0\\d:\\d\\dZ +belt recover .* are powered off')),
   ],
+  'the journal has both values of each setting': [
+    ok('cluster update protected=true'),
+    byBob(ok('cluster update protected=false')),
+    ok(JOURNAL, 'protected: \\(unset\\) -> true', 'protected: true -> false'),
+  ],
   'the journal names the nodes of a recovery': [
     start('db'),
     ok('rm mg0 mg1 --allow-quorum-loss'),

@@ -102,10 +102,10 @@ export function snapshotOf(world) {
   ];
 }
 
-/** The journal's newest entry. That of a whole command counts from its end, because it encloses those of its steps. */
+/** The newest entry of an operation. That of a whole command counts from its end, because it encloses those of its steps. */
 function lastEntry({ journal }) {
   const writtenAt = ({ action, intendedAt, endedAt }) =>
     Date.parse(action.startsWith('belt ') ? (endedAt ?? intendedAt) : intendedAt);
-  const [last] = journal.toSorted((a, b) => writtenAt(b) - writtenAt(a));
+  const [last] = journal.filter(({ action }) => action !== 'setting').toSorted((a, b) => writtenAt(b) - writtenAt(a));
   return last && `"${last.action}: ${last.state}"`;
 }
