@@ -30,6 +30,7 @@ import {
   STORE_SECRET,
 } from '../backup-store/backup-facts.ts';
 import { readClusterKey } from './cluster-key.ts';
+import { FORMER_KEYS_SECRET, formerKeysSecret } from '../backup-store/former-folders.ts';
 import { leavePointer } from '../backup-store/moved-schedule.ts';
 import { keyIdOf } from '../../swarm/backups/keys.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
@@ -149,7 +150,8 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
   }
   await prepareRestic(ws, durationMs(given.every));
   const confirmed = options.isConfirmed === true || (replacesKey && before.schedule !== null);
-  await ensureController(ws, { purpose: 'run scheduled backups', secrets: [secret], confirmed });
+  const secrets = [secret, await formerKeysSecret(ws, destination, options.identity)];
+  await ensureController(ws, { purpose: 'run scheduled backups', secrets, confirmed });
   await shareKey(ws, destination, recipients);
   const entry = entryFor(given, destination);
   const schedule = { entry, everyMs: durationMs(entry.every), declared: options.isDeclared ? given : null };
@@ -225,6 +227,6 @@ export async function endBackupSchedule(ws: Workspace, { isDeclared = false } = 
   await confirmFacts(ws);
   await ensureController(ws, {
     purpose: 'disable scheduled backups',
-    secrets: [{ name: STORE_SECRET, value: null, label: '' }],
+    secrets: [STORE_SECRET, FORMER_KEYS_SECRET].map((name) => ({ name, value: null, label: '' })),
   });
 }

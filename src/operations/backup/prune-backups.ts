@@ -1,13 +1,14 @@
 /** `belt backup prune` and `rm`. A manifest is removed before its files, so a listed backup is always whole. */
 import * as v from 'valibot';
 
-import { eachOf } from '../../concurrency/fan-out.ts';
+import { eachOf, gather } from '../../concurrency/fan-out.ts';
 import { BeltError, failureIn, isBeltError } from '../../errors.ts';
 import { cmd } from '../../hint.ts';
 import { type CatalogEntry, contentFile, resticSnapshotsOf, storedFilesOf } from '../../planning/backups/manifest.ts';
-import { expiredBackups, irreplaceableBackups } from '../../planning/backups/retention.ts';
+import { expiredInFolders, joinFolders, type RetentionFacts } from '../../planning/backups/former-keys.ts';
+import { retiredIn } from '../../planning/facts/withdrawals.ts';
+import { irreplaceableBackups } from '../../planning/backups/retention.ts';
 import { KeepPolicy } from '../../planning/backups/specification.ts';
-import type { DataRecord } from '../../planning/volumes/copies.ts';
 import { listSome } from '../../planning/volumes/messages.ts';
 import { counted } from '../../range/counted.ts';
 import {
@@ -31,7 +32,19 @@ import { endDryRun, propose, stepOn } from '../../workspace/propose.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { type BackupRun, withBackupRun } from '../backup-schedules/backup-run.ts';
-import { type DestinationChoice, openDestination } from '../backup-store/destination.ts';
+import { BACKUP_KEY, STORE_SECRET } from '../backup-store/backup-facts.ts';
+import { type DestinationChoice, openDestination, openWriter, type WriterTarget } from '../backup-store/destination.ts';
+import {
+  FORMER_KEYS_SECRET,
+  type FormerWriter,
+  type ReadFolder,
+  readFormerFolders,
+  writeSuccessors,
+} from '../backup-store/former-folders.ts';
+import { foldersOfKeys } from '../backup-store/key-folders.ts';
+import { controllerSecret } from '../controller/controller-secret.ts';
+import { LOCK_OUTS } from '../members/locked-out.ts';
+import { factsRecord } from '../../workspace/facts/learn.ts';
 import { findEntry } from './inspect-backups.ts';
 import { requireBackupId } from '../backup-store/list-backups.ts';
 import { refreshInventory } from '../../workspace/inventory/refresh.ts';
@@ -48,7 +61,14 @@ export interface PruneResult {
   readonly warnings: readonly string[];
 }
 
-type Selection = (catalog: BackupCatalog, record: DataRecord, state: BackupState) => string[];
+/** The backups of the current key and of the former ones, with what decides about them. */
+interface Seen extends RetentionFacts {
+  readonly catalog: BackupCatalog;
+  readonly former: readonly ReadFolder[];
+  readonly state: BackupState;
+}
+
+type Selection = (seen: Seen) => string[];
 
 /** A first upload that has not finished is kept this long for the next run, ms. */
 const UNFINISHED_MS = 7 * 86_400_000;
@@ -59,9 +79,24 @@ export function pruneDestination(
   choice: DestinationChoice,
   keep: KeepPolicy | undefined,
 ): Promise<PruneResult> {
-  return removeSelected(ws, choice, ({ entries, history }, record, { schedule }) =>
-    expiredBackups(entries, keep ?? schedule?.entry.keep ?? v.parse(KeepPolicy, {}), record, history),
+  return removeSelected(ws, choice, (seen) =>
+    expiredInFolders(seen, keep ?? seen.state.schedule?.entry.keep ?? v.parse(KeepPolicy, {})),
   );
+}
+
+/** The schedule's retention. */
+export async function pruneOnSchedule(run: BackupRun, keep: KeepPolicy, compacts: boolean): Promise<PruneResult> {
+  const { ws } = run;
+  const { access } = JSON.parse(controllerSecret(ws, STORE_SECRET) ?? '{}') as WriterTarget;
+  const writers = JSON.parse(controllerSecret(ws, FORMER_KEYS_SECRET) ?? '[]') as FormerWriter[];
+  const former = writers.filter(({ to }) => to !== run.destination.to).map((writer) => ({ ...writer, access }));
+
+  const select: Selection = (seen) => {
+    const expired = expiredInFolders(seen, keep);
+    ws.grants.add(expired.map(deleteBackup), 'requested');
+    return expired;
+  };
+  return pruneIn(run, former, select, compacts);
 }
 
 /** Throws `refused` for the last backup of any data, unless the operator allows data loss. */
@@ -71,10 +106,12 @@ export function removeBackupsById(
   names: readonly string[],
 ): Promise<PruneResult> {
   for (const id of names) requireBackupId(id);
-  return removeSelected(ws, choice, (catalog, record) => {
-    const { entries, files, unreadable, history } = catalog;
-    const ids = names.map((one) => findEntry(catalog, one)?.manifest.id ?? one);
-    const unknown = ids.find((id) => !files.has(manifestFile(id)));
+  return removeSelected(ws, choice, ({ catalog, former, record, history }) => {
+    const catalogs = [catalog, ...former.map((folder) => folder.catalog)];
+    const entries = joinFolders(catalog.entries, former);
+    const unreadable = catalogs.flatMap((one) => one.unreadable);
+    const ids = names.map((one) => findEntry({ ...catalog, entries }, one)?.manifest.id ?? one);
+    const unknown = ids.find((id) => !catalogs.some(({ files }) => files.has(manifestFile(id))));
     if (unknown !== undefined)
       throw new BeltError('usage', `Backup ${unknown} not found`, { hint: cmd`belt backup ls` });
     const reasons = [...irreplaceableBackups(entries, record, history)].flatMap(([id, why]) =>
@@ -90,11 +127,12 @@ export function removeBackupsById(
 
 async function removeSelected(ws: Workspace, choice: DestinationChoice, select: Selection): Promise<PruneResult> {
   const cluster = requireCluster(ws);
-  const destination = await openDestination(ws, choice);
+  const opened = await openDestination(ws, choice);
+  const [destination = opened, ...former] = await foldersOfKeys(ws, opened, choice);
   const planned = await withSwarm(ws, cluster, async (swarm) => {
     const state = await readBackupState(swarm);
     await requireOwner(destination.store, state.generation || state.now);
-    return select(await catalogWithRestores(swarm, destination), await readDataRecord(swarm), state);
+    return select(await readFolders(swarm, destination, former, state));
   });
   const steps = stepOn('prune', planned.length === 0 ? [] : [ws.clusterName], `remove backup ${planned.join(', ')}`);
   endDryRun(ws, steps);
@@ -110,47 +148,95 @@ async function removeSelected(ws: Workspace, choice: DestinationChoice, select: 
   await propose(ws, steps);
   await refreshInventory(ws, 'shared');
   return withBackupRun(ws, destination, 'Removing backups', (run) =>
-    pruneIn(run, (...seen) => select(...seen).filter((id) => planned.includes(id)), true),
+    pruneIn(run, former, (seen) => select(seen).filter((id) => planned.includes(id)), true),
   );
 }
 
 /** The backup of an unfinished restore is protected like one that was restored. */
-async function catalogWithRestores(swarm: RecordClient, destination: Destination): Promise<BackupCatalog> {
+async function readFolders(
+  swarm: RecordClient,
+  destination: Destination,
+  earlier: readonly Destination[],
+  state: BackupState,
+): Promise<Seen> {
   const catalog = await readBackupCatalog(destination);
+  const { facts } = await factsRecord.value(swarm);
+  const former = await readFormerFolders(catalog.entries, earlier, retiredIn(facts, BACKUP_KEY));
+
+  const stored = [catalog, ...former.map((folder) => folder.catalog)].map(({ history }) => history);
   const pending = pendingMarks(await readRestores(swarm));
-  return { ...catalog, history: mergeHistories(catalog.history, await readDataHistory(swarm), pending) };
+  const history = mergeHistories(...stored, await readDataHistory(swarm), pending);
+  const lockOuts = retiredIn(facts, LOCK_OUTS).map(Number);
+  return { catalog, current: catalog.entries, former, history, lockOuts, record: await readDataRecord(swarm), state };
 }
 
 /** With `compacts`, restic also rewrites the repositories without the data that no snapshot uses. */
-export async function pruneIn(run: BackupRun, select: Selection, compacts: boolean): Promise<PruneResult> {
-  const {
-    destination,
-    nodes: { swarm },
-  } = run;
-  const catalog = await catalogWithRestores(swarm, destination);
-  const removed = select(catalog, await readDataRecord(swarm), run.state);
+async function pruneIn(
+  run: BackupRun,
+  formerKeys: readonly WriterTarget[],
+  select: Selection,
+  compacts: boolean,
+): Promise<PruneResult> {
+  const { swarm } = run.nodes;
+  const earlier = await gather(formerKeys, 1, async (target) => [await openWriter(run.ws, target)]);
+  const seen = await readFolders(swarm, run.destination, earlier, run.state);
+  const removed = select(seen);
   run.ws.grants.require(removed.map(deleteBackup));
   await run.confirm();
-  await eachOf(removed, (id) => destination.store.remove(manifestFile(id)), REQUEST_CONCURRENCY);
-  const entries = catalog.entries.filter(({ manifest }) => !removed.includes(manifest.id));
-  await updateBackupState(swarm, (state) => resultsOf(destination.to, entries, state));
-  const result = { removed, kept: entries.map(({ manifest }) => manifest.id) };
+
+  for (const folder of seen.former) if (folder.hasNewSuccessors) await writeSuccessors(folder);
+
+  const entries = await removeManifests(run.destination, seen.catalog, removed);
+  await updateBackupState(swarm, (state) => resultsOf(run.destination.to, entries, state));
+  const warnings = await freeSpace(run, seen.catalog, removed, compacts);
+
+  for (const { destination, catalog, isSetAside } of seen.former) {
+    const kept = await removeManifests(destination, catalog, removed);
+    entries.push(...kept);
+    if (isSetAside && !removed.some((id) => catalog.files.has(manifestFile(id)))) continue;
+
+    // Nothing resumes an upload with a former key.
+    const own = { ...run, destination, startedAt: Number.POSITIVE_INFINITY };
+    warnings.push(...(await freeSpace(own, catalog, removed, compacts)));
+  }
+  return { removed, kept: entries.map(({ manifest }) => manifest.id), warnings };
+}
+
+const keptIn = ({ entries }: BackupCatalog, removed: readonly string[]): CatalogEntry[] =>
+  entries.filter(({ manifest }) => !removed.includes(manifest.id));
+
+/** Returns the folder's other backups. */
+async function removeManifests(
+  { store }: Destination,
+  catalog: BackupCatalog,
+  removed: readonly string[],
+): Promise<CatalogEntry[]> {
+  const files = removed.map(manifestFile).filter((file) => catalog.files.has(file));
+  await eachOf(files, (file) => store.remove(file), REQUEST_CONCURRENCY);
+  return keptIn(catalog, removed);
+}
+
+/** Returns why some space was not freed. */
+async function freeSpace(
+  run: BackupRun,
+  catalog: BackupCatalog,
+  removed: readonly string[],
+  compacts: boolean,
+): Promise<string[]> {
   const unknown = catalog.unreadable.find(({ id }) => !removed.includes(id));
   if (unknown !== undefined)
-    return {
-      ...result,
-      warnings: [
-        `No space was freed, because the files of the unreadable backup ${unknown.id} are unknown. To give up its data, run: belt backup rm --allow-data-loss ${unknown.id}`,
-      ],
-    };
+    return [
+      `No space was freed, because the files of the unreadable backup ${unknown.id} are unknown. To give up its data, run: belt backup rm --allow-data-loss ${unknown.id}`,
+    ];
+
   const warnings: string[] = [];
   const note = (what: string) => (error: unknown) =>
     void warnings.push(`Failed to ${what}: ${failureIn(error).message}`);
-  const shrunk = await removeUnused(run, entries);
-  await destination.store.abortUploads(Number.POSITIVE_INFINITY).catch(note('abort unfinished uploads'));
+  const shrunk = await removeUnused(run, keptIn(catalog, removed));
+  await run.destination.store.abortUploads(Number.POSITIVE_INFINITY).catch(note('abort unfinished uploads'));
   for (const place of compacts ? shrunk : [])
     await compact(run, place).catch(note(`free the unused space in ${place}`));
-  return { ...result, warnings };
+  return warnings;
 }
 
 /** Notes that a repository has data that no snapshot uses. */

@@ -2,7 +2,6 @@
 import { hash } from 'node:crypto';
 
 import { failureIn, isBeltError } from '../../../errors.ts';
-import { expiredBackups } from '../../../planning/backups/retention.ts';
 import type { KeepPolicy } from '../../../planning/backups/specification.ts';
 import { clusterPublicKey } from '../../../state/cluster.ts';
 import { type BackupState, HOLD_MS, readBackupState, updateBackupState } from '../../../swarm/backups/record.ts';
@@ -14,11 +13,10 @@ import { redactorOf, controllerSecret } from '../../controller/controller-secret
 import { type BackupRun, isRunning, withBackupRun } from '../../backup-schedules/backup-run.ts';
 import { writeFullBackup } from './create-backup.ts';
 import { describeEntry, whyNotComplete } from '../inspect-backups.ts';
-import { pruneIn } from '../prune-backups.ts';
+import { pruneOnSchedule } from '../prune-backups.ts';
 import { recordSchedule, refuseRetiredKey, STORE_SECRET } from '../../backup-store/backup-facts.ts';
 import { readRestores } from '../../../swarm/records/restores.ts';
 import type { WriterTarget } from '../../backup-store/destination.ts';
-import { deleteBackup } from '../../../planning/steps/grants.ts';
 
 /** The first wait after a failure, which doubles up to the interval, ms. */
 const RETRY_MS = 120_000;
@@ -97,15 +95,7 @@ export async function runDueBackup(ws: Workspace): Promise<string | null> {
 
 async function applyRetention(run: BackupRun, keep: KeepPolicy, compacts: boolean): Promise<string | null> {
   try {
-    const { warnings } = await pruneIn(
-      run,
-      ({ entries, history }, record) => {
-        const expired = expiredBackups(entries, keep, record, history);
-        run.ws.grants.add(expired.map(deleteBackup), 'requested');
-        return expired;
-      },
-      compacts,
-    );
+    const { warnings } = await pruneOnSchedule(run, keep, compacts);
     if (compacts && warnings.length === 0)
       await updateBackupState(run.nodes.swarm, (_state, now) => ({ compactedAt: now }));
     return warnings[0] ?? null;
