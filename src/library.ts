@@ -75,7 +75,7 @@ export type {
   InvitationRequest,
   IssuedInvitation,
 } from './library/servers.ts';
-export { listAccess } from './library/access.ts';
+export { listAccess, rotateLogKey } from './library/access.ts';
 export type { AccessHolder, AccessList, UnknownAccess } from './library/access.ts';
 export { issueToken, listTokens, revokeToken } from './library/tokens.ts';
 export type { DeployToken, IssueTokenRequest } from './library/tokens.ts';

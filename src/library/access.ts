@@ -1,5 +1,6 @@
 /** `belt access`. */
 import * as access from '../operations/access/list-access.ts';
+import * as logs from '../operations/logs/log-key.ts';
 import { libraryFunction } from './call.ts';
 import type { Workplace } from './workplace.ts';
 
@@ -36,3 +37,10 @@ export interface AccessList {
 
 /** Lists who can get into the cluster. */
 export const listAccess: (place: Workplace) => Promise<AccessList> = libraryFunction('access', [], access.listAccess);
+
+/** Replaces the key of the stored logs. `key` has the new key and the earlier ones, one on each line. */
+export const rotateLogKey: (place: Workplace) => Promise<{ readonly key: string }> = libraryFunction(
+  'log-store key',
+  [],
+  async (ws) => ({ key: await logs.rotateLogKey(ws) }),
+);

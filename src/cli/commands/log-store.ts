@@ -1,7 +1,8 @@
 /** `belt log-store`: logs that outlive their container and their machine. */
+import { rotateLogKey } from '../../operations/logs/log-key.ts';
 import { disableLogStore, enableLogStore, readLogKey } from '../../operations/logs/manage-log-store.ts';
 import { defineCommand } from '../command.ts';
-import { DRY_RUN, text } from '../options.ts';
+import { DRY_RUN, flag, text } from '../options.ts';
 
 export const enable = defineCommand({
   options: {
@@ -30,9 +31,10 @@ export const disable = defineCommand({
 });
 
 export const key = defineCommand({
-  examples: ['belt log-store key'],
-  async run(ctx) {
-    const identity = await readLogKey(ctx);
+  options: { rotate: flag('Replace the key first. Older logs stay readable with their own key'), ...DRY_RUN },
+  examples: ['belt log-store key', 'belt log-store key --rotate'],
+  async run(ctx, { rotate }) {
+    const identity = await (rotate ? rotateLogKey(ctx) : readLogKey(ctx));
     ctx.ui.report({ key: identity }, (ui) => ui.line(identity));
   },
 });

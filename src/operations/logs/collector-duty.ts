@@ -1,8 +1,11 @@
 /** The controller's duty. It never holds the lease, so a slow store delays nothing else. */
 import { within } from '../../concurrency/clock.ts';
-import { asBeltError } from '../../errors.ts';
+import { together } from '../../concurrency/together.ts';
+import { asBeltError, BeltError } from '../../errors.ts';
 import { durationMs } from '../../input/duration.ts';
+import { retiredIn } from '../../planning/facts/withdrawals.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
+import { factsRecord } from '../../workspace/facts/learn.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { filesAt, type StoreAccess } from '../backup-store/store-access.ts';
 import { controllerSecret, redactorOf } from '../controller/controller-secret.ts';
@@ -10,8 +13,16 @@ import { collectLogs } from './collect-logs.ts';
 import { Journals } from './journals.ts';
 import { findLiveLogs } from './live-logs.ts';
 import { logTime } from './log-line.ts';
-import { expireObjects, type LogWriter, logFolder } from './log-objects.ts';
-import { type CollectorState, collectorRecord, LOG_STORE_SECRET, type LogStore } from './records.ts';
+import { expireObjects, type LogWriter, logPlaceOf } from './log-objects.ts';
+import {
+  type CollectorState,
+  collectorRecord,
+  LOG_KEY,
+  LOG_STORE_SECRET,
+  logKeyId,
+  logKeysOf,
+  logStoreRecord,
+} from './records.ts';
 import { findStartedTasks } from './started-tasks.ts';
 
 const INTERVAL_MS = 60_000;
@@ -24,20 +35,23 @@ const BEHIND_MAX = 20;
 export interface CollectorSecret {
   readonly to: string;
   readonly access: StoreAccess;
-  readonly recipient: string;
 }
+
+type Target = CollectorSecret & Awaited<ReturnType<typeof logPlaceOf>>;
+
+const RETIRED = 'the key of the stored logs is retired, so new lines wait on their nodes. Run belt access finish.';
 
 /** Returns why `act` failed, or null. */
 async function attempt(
   whole: Workspace,
-  { to, access, recipient }: CollectorSecret,
+  { to, access, folder, recipient }: Target,
   limitMs: number,
   act: (ws: Workspace, writer: LogWriter) => Promise<void>,
 ): Promise<string | null> {
   const ws = whole.with({}, { signal: within(limitMs, whole.signal) });
   try {
     const root = await filesAt(ws, to, { ...access, retryMs: RETRY_MS });
-    await act(ws, { store: root.within(logFolder(recipient)), recipient });
+    await act(ws, { store: root.within(folder), recipient });
     return null;
   } catch (error) {
     whole.signal.throwIfAborted();
@@ -47,7 +61,7 @@ async function attempt(
 }
 
 /** Collects once a minute, and when a command has asked for it. Returns why that failed, or null. */
-export async function collectIfDue(whole: Workspace, swarm: Swarm, { entry }: LogStore): Promise<string | null> {
+export async function collectIfDue(whole: Workspace, swarm: Swarm): Promise<string | null> {
   const text = controllerSecret(whole, LOG_STORE_SECRET);
   const stored = await collectorRecord.read(swarm);
   if (text === null) return null;
@@ -55,10 +69,16 @@ export async function collectIfDue(whole: Workspace, swarm: Swarm, { entry }: Lo
   const { value: state, now = whole.ports.now() } = stored;
   if (state.requestedAt <= state.ranAt && Math.abs(now - state.ranAt) < INTERVAL_MS) return null;
 
-  const secret = JSON.parse(text) as CollectorSecret;
-  const keepMs = durationMs(entry.keep);
+  // A rotation requests a run after it has stored the new key, so the key is read after the request.
+  const [store, { facts }] = await together(logStoreRecord.value(swarm), factsRecord.value(swarm));
+  if (store === null) return null;
+
+  const secret: Target = { ...(JSON.parse(text) as CollectorSecret), ...(await logPlaceOf(logKeysOf(store))) };
+  const keepMs = durationMs(store.entry.keep);
   let behind: CollectorState['behind'] = {};
   const error = await attempt(whole, secret, LIMIT_MS.collect, async (ws, writer) => {
+    if (retiredIn(facts, LOG_KEY).includes(logKeyId(store.key))) throw new BeltError('refused', RETIRED);
+
     await using journals = new Journals(ws);
     const logs = await findLiveLogs(ws, swarm, journals);
     const reasons = await collectLogs(writer, logs, {
@@ -79,8 +99,8 @@ export async function collectIfDue(whole: Workspace, swarm: Swarm, { entry }: Lo
   if (now - state.expiredAt < EXPIRY_INTERVAL_MS) return error;
 
   // This also runs after a failure, because it frees a full store.
-  const expiryError = await attempt(whole, secret, LIMIT_MS.expire, (_ws, { store }) =>
-    expireObjects(store, logTime(now - keepMs)),
+  const expiryError = await attempt(whole, secret, LIMIT_MS.expire, (_ws, writer) =>
+    expireObjects(writer.store, logTime(now - keepMs)),
   );
   await save({ expiryError, expiredAt: expiryError === null ? now : state.expiredAt });
   return error ?? expiryError;

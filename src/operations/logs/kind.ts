@@ -2,7 +2,7 @@
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { ResourceKind } from '../declaration/resource-kind.ts';
 import { LOG_STORE_CHECK } from './problems.ts';
-import { collectorRecord, logStoreRecord, NEVER_COLLECTED } from './records.ts';
+import { collectorRecord, logKeysOf, logStoreRecord, NEVER_COLLECTED } from './records.ts';
 
 const manage = () => import('./manage-log-store.ts');
 
@@ -43,7 +43,9 @@ export const storedLogs: ResourceKind = {
       : ['Stored logs stay, and no longer expire. Their key will be saved beside the backups.'],
   async lastingKeys(swarm) {
     const store = await logStoreRecord.value(swarm);
-    return store === null ? [] : [{ fileName: 'logs.key', opens: 'the stored logs', text: `${store.key}\n` }];
+    return store === null
+      ? []
+      : [{ fileName: 'logs.key', opens: 'the stored logs', text: `${logKeysOf(store).join('\n')}\n` }];
   },
   release: null,
   beforeRemoval: async (...args) => (await import('./request-collection.ts')).collectBeforeRemoval(...args),
@@ -59,7 +61,7 @@ export const storedLogs: ResourceKind = {
 
           // A removal waits until its request is seen.
           runSoon();
-          return (await import('./collector-duty.ts')).collectIfDue(ws, swarm, store);
+          return (await import('./collector-duty.ts')).collectIfDue(ws, swarm);
         }),
     },
   ],

@@ -7,10 +7,10 @@ import { gunzip, gzip } from 'node:zlib';
 import { hash } from 'node:crypto';
 
 import { eachOf } from '../../concurrency/fan-out.ts';
-import { BeltError } from '../../errors.ts';
+import { BeltError, isBeltError } from '../../errors.ts';
 import { type FileStore, readWhole } from '../../files/file-store.ts';
 import { noteSpent } from '../../files/spent-buffers.ts';
-import { decrypt, encrypt, type Identities } from '../../swarm/recovery/backup-keys.ts';
+import { decrypt, encrypt, type Identities, recipientsOf } from '../../swarm/recovery/backup-keys.ts';
 import { EARLIEST, type LineBatches, type LogLine } from './log-line.ts';
 import type { LogQuery } from './log-query.ts';
 
@@ -25,8 +25,14 @@ const GAPS = 'gaps';
 const NAME = /^([\dT-]{17}\.\d{9}Z)_([\dT-]{17}\.\d{9}Z)_([a-z0-9]+)_([\w.-]+)\.jsonl\.gz\.age$/;
 const NEWLINE = 10;
 
-/** The key selects the folder, so clusters can share a prefix, and a restored cluster continues its own logs. */
+/** The first key selects the folder, so clusters can share a prefix, and a restored cluster continues its own logs. */
 export const logFolder = (recipient: string): string => `logs-${hash('sha256', recipient).slice(0, 16)}`;
+
+/** The folder and the recipient of new lines. `keys` has the newest first. */
+export async function logPlaceOf(keys: readonly string[]): Promise<{ folder: string; recipient: string }> {
+  const recipients = await recipientsOf({ file: "the cluster's log key", keys: [...keys] });
+  return { folder: logFolder(recipients.at(-1) ?? ''), recipient: recipients[0] ?? '' };
+}
 
 const hourOf = (time: string): string => time.slice(0, 13);
 const withColons = (time: string): string => time.replace(/T(\d\d)(\d\d)/, 'T$1:$2:');
@@ -192,6 +198,15 @@ export async function* readObject(
     noteSpent(json.length);
     yield* parseLines(json, object.isGap ? [] : plainWords(grep));
   } catch (cause) {
+    if (isBeltError(cause, 'config'))
+      throw new BeltError(
+        'state_damaged',
+        `Some logs in ${store.location} are damaged, or require a key that ${identities.file} lacks`,
+        {
+          cause,
+          hint: 'Pass the latest output of belt log-store key with --from and --identity.',
+        },
+      );
     throw new BeltError('state_damaged', `${store.location}/${object.name} is damaged`, { cause });
   }
 }

@@ -15,13 +15,20 @@ import { ensureController } from '../controller/ensure-controller.ts';
 import type { KindPlan } from '../declaration/resource-kind.ts';
 import { requireEngines, withEngines } from '../engines/require-engines.ts';
 import type { CollectorSecret } from './collector-duty.ts';
-import { logFolder } from './log-objects.ts';
-import { collectorRecord, LOG_STORE_SECRET, type LogStore, logStoreRecord, NEVER_COLLECTED } from './records.ts';
+import { logPlaceOf } from './log-objects.ts';
+import {
+  collectorRecord,
+  LOG_STORE_SECRET,
+  type LogStore,
+  logKeysOf,
+  logStoreRecord,
+  NEVER_COLLECTED,
+} from './records.ts';
 import { collectBeforeRemoval, collectNow } from './request-collection.ts';
 import { rememberSecret } from '../keys/portable-secrets.ts';
 import { warnOfDuration } from '../../workspace/duration.ts';
 
-const FIRST_RUN_MS = 240_000;
+export const FIRST_RUN_MS = 240_000;
 
 const readLogStore = (ws: WorkspaceView): Promise<LogStore | null> =>
   withSwarm(ws, ws.cluster(), (swarm) => logStoreRecord.value(swarm));
@@ -58,7 +65,7 @@ export async function accessForCollector(
 /** Tests the store, gives the controller its access key, and waits for the first run. Throws `partly` if that fails. */
 export async function setLogStore(whole: Workspace, entry: LogStoreEntry): Promise<void> {
   requireEngines(whole);
-  const { generateX25519Identity, identityToRecipient } = await import('age-encryption');
+  const { generateX25519Identity } = await import('age-encryption');
   const { to, keep } = entry;
 
   await withLeasedSwarm(whole, async (ws, swarm) => {
@@ -67,16 +74,17 @@ export async function setLogStore(whole: Workspace, entry: LogStoreEntry): Promi
     await propose(ws, stepOn('update', [ws.clusterName], `have the controller store logs in ${to} for ${keep}`));
 
     const key = before?.key ?? (await generateX25519Identity());
-    const recipient = await identityToRecipient(key);
-    await testStore((await filesAt(ws, to, access)).within(logFolder(recipient)));
+    const earlier = before?.earlier ?? [];
+    const { folder } = await logPlaceOf(logKeysOf({ key, earlier }));
+    await testStore((await filesAt(ws, to, access)).within(folder));
 
-    const value = JSON.stringify({ to, access, recipient } satisfies CollectorSecret);
+    const value = JSON.stringify({ to, access } satisfies CollectorSecret);
     const secrets = [{ name: LOG_STORE_SECRET, value, label: `The access key of ${to}` }];
     await ensureController(ws, { purpose: 'collect logs', secrets });
 
     const resolved = { ...entry, endpoint: access.endpoint ?? undefined, region: access.region };
     await collectorRecord.merge(swarm, (_state, now) => ({ ...NEVER_COLLECTED, requestedAt: now }), ws.signal);
-    await logStoreRecord.update(swarm, () => ({ version: 1, isEnabled: true, entry, resolved, key }));
+    await logStoreRecord.update(swarm, () => ({ version: 2 as const, isEnabled: true, entry, resolved, key, earlier }));
     ws.consents.add(placeClaims(ws.cluster().files, [{ to, nodes: [], ...access }]));
 
     if (before === null)
@@ -120,12 +128,13 @@ export function disableLogStore(whole: Workspace): Promise<void> {
   });
 }
 
-/** Throws `failed` if the cluster has never stored logs. */
+/** The keys, one on each line and the newest first. Throws `failed` if the cluster has never stored logs. */
 export async function readLogKey(ws: WorkspaceView): Promise<string> {
   const store = await withEngines(ws, (swarm) => logStoreRecord.value(swarm));
   if (store !== null) {
-    rememberSecret(ws, 'logs', store.key);
-    return store.key;
+    const keys = logKeysOf(store).join('\n');
+    rememberSecret(ws, 'logs', keys);
+    return keys;
   }
 
   throw new BeltError('failed', `Cluster ${ws.clusterName} has no log store`, {

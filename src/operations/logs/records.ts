@@ -1,4 +1,5 @@
 /** The cluster records of the log store. Agents serve them in full only to operators. */
+import { hash } from 'node:crypto';
 import * as v from 'valibot';
 
 import { LogStoreEntry } from '../../config/log-store-keys.ts';
@@ -6,17 +7,37 @@ import { ClusterRecord } from '../../swarm/records/cluster-record.ts';
 import { COLLECTOR_RECORD, LOG_STORE_RECORD } from '../../swarm-agent/protocol/log-records.ts';
 
 const LogStore = v.object({
-  version: v.literal(1),
+  /** Version 1 had a single key. */
+  version: v.pipe(
+    v.picklist([1, 2]),
+    v.transform(() => 2 as const),
+  ),
   /** A disabled store keeps its key and destination, so that its lines can still be read. */
   isEnabled: v.boolean(),
   entry: LogStoreEntry,
   /** `entry`, with the endpoint and region that were in force when it was set. */
   resolved: LogStoreEntry,
-  /** The age identity. */
+  /** The age identity for new lines. */
   key: v.string(),
+  /** The replaced keys, the newest first. The oldest one names the folder of all lines. */
+  earlier: v.optional(v.array(v.object({ key: v.string(), replacedAt: v.number() })), []),
 });
 export type LogStore = v.InferOutput<typeof LogStore>;
-export const logStoreRecord = new ClusterRecord<LogStore | null>(LOG_STORE_RECORD, LogStore, { empty: null });
+export const logStoreRecord = new ClusterRecord<LogStore | null>(LOG_STORE_RECORD, LogStore, {
+  version: 2,
+  empty: null,
+});
+
+/** The ID of the withdrawal of the log key. */
+export const LOG_KEY = 'log-key';
+
+export const logKeyId = (key: string): string => hash('sha256', key).slice(0, 16);
+
+/** The newest first. */
+export const logKeysOf = ({ key, earlier }: Pick<LogStore, 'key' | 'earlier'>): string[] => [
+  key,
+  ...earlier.map((one) => one.key),
+];
 
 /** Times are the leader's, ms since 1970. */
 const CollectorState = v.object({

@@ -9,10 +9,10 @@ import { identitiesFor } from '../backup-store/backup-files.ts';
 import { filesAt } from '../backup-store/store-access.ts';
 import { resolveLocation } from '../backup-store/volume-storage.ts';
 import { AMBIGUOUS_SERVICE, selectsTask } from '../engines/find-service.ts';
-import { type LogReader, listObjects, logFolder, readObject, subfolders } from './log-objects.ts';
+import { type LogReader, listObjects, logFolder, logPlaceOf, readObject, subfolders } from './log-objects.ts';
 import type { LogQuery } from './log-query.ts';
 import type { LogPart } from './merge-logs.ts';
-import type { LogStore } from './records.ts';
+import { type LogStore, logKeysOf } from './records.ts';
 import { rotationGap, type Positions, readPositions } from './positions.ts';
 import { EARLIEST, gapIn, LATEST, type LineBatches, type LogOrigin } from './log-line.ts';
 import { type LiveLog, ROTATED_UNREAD } from './collect-logs.ts';
@@ -27,7 +27,7 @@ export interface StoreFlags {
   readonly identity?: string | undefined;
 }
 
-const identitiesOf = (key: string): Identities => ({ file: "the cluster's log key", keys: [key] });
+const identitiesOf = (keys: string[]): Identities => ({ file: "the cluster's log key", keys });
 
 const isSelected = (selector: string | undefined, { task, id }: { task: string; id: string }): boolean =>
   selectsTask(selector, [task.slice(task.indexOf('.') + 1)], id);
@@ -161,18 +161,20 @@ export class StoredLogs {
   }
 
   #fail(error: BeltError): void {
-    if (!this.#hasFailed) this.failures.push({ name: 'log-store', ok: false, error });
+    const isKnown = this.failures.some((one) => !one.ok && one.error.message === error.message);
+    if (!this.#hasFailed && !isKnown) this.failures.push({ name: 'log-store', ok: false, error });
     this.#hasFailed ||= error.code !== 'state_damaged';
   }
 }
 
 /** The cluster's own store. Nothing is contacted until lines are requested. */
-export function ownStoredLogs(ws: WorkspaceView, { resolved, key }: LogStore): StoredLogs {
+export function ownStoredLogs(ws: WorkspaceView, store: LogStore): StoredLogs {
+  const { resolved } = store;
   return new StoredLogs(async () => {
-    const identities = identitiesOf(key);
-    const [recipient = ''] = await recipientsOf(identities);
+    const identities = identitiesOf(logKeysOf(store));
+    const { folder } = await logPlaceOf(identities.keys);
     const root = await filesAt(ws, resolved.to, { shared: resolved, retryMs: RETRY_MS });
-    return { store: root.within(logFolder(recipient)), identities };
+    return { store: root.within(folder), identities };
   });
 }
 
@@ -182,7 +184,7 @@ export async function storedLogsAt(ws: WorkspaceView, from: string, identity: st
     throw new BeltError('usage', `No cluster found here. Specify the log key with --identity. ${LOST_FOLDER}`);
   const identities =
     identity === undefined
-      ? identitiesOf(await (await import('./manage-log-store.ts')).readLogKey(ws))
+      ? identitiesOf((await (await import('./manage-log-store.ts')).readLogKey(ws)).split('\n'))
       : identitiesFor(ws, identity);
 
   const root = await filesAt(ws, resolveLocation(ws, from), { retryMs: RETRY_MS });

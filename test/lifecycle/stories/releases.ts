@@ -89,6 +89,14 @@ export const RELEASE_STORIES = {
       [setUp({ do: 'store-logs' }), ok(belt, 'key of the stored logs is now in'), { do: 'expect-log-key' }],
     ]),
   ),
+  'searches and a detach cover the logs of every key': [
+    setUp({ do: 'store-logs' }),
+    start('db'),
+    setUp(wait(70), { do: 'rotate-log-key', service: 'db' }, { do: 'rotate-log-key', service: 'db' }),
+    setUp({ do: 'search-logs', service: 'db' }, { do: 'search-logs', service: 'db', isOffline: true }),
+    setUp(ok('service logs shop_db --since 1d --from s3://backups/logs', 'line-')),
+    setUp(ok('cluster detach', 'key of the stored logs is now in'), { do: 'expect-log-key' }),
+  ],
   'destroy refuses data without a backup': [
     start('db'),
     refused('destroy', 5, 'only copy of volume shop_data', '--allow-data-loss'),
