@@ -31,7 +31,8 @@ export function createFirewalls(options: AzureOptions, ports: AzurePorts = {}): 
         const surplus = [...before].filter((rule) => !after.has(rule));
         // A rule may also differ only in the machines that it applies to.
         const isFlat = missing.length + surplus.length > 0;
-        changes.push(ruleChangeOf(place.region, [isFlat ? { ...difference, missing, surplus } : difference]));
+        const foreign = [...allowedBy(difference.foreignRules)];
+        changes.push(ruleChangeOf(place.region, [isFlat ? { missing, surplus, foreign } : { ...difference, foreign }]));
       }
       return changes;
     },

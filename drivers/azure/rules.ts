@@ -120,6 +120,7 @@ export interface RuleDifference {
   readonly surplus: string[];
   /** Rules that belt does not own. */
   readonly foreign: string[];
+  readonly foreignRules: SecurityRule[];
   /** The complete target list: desired rules plus foreign rules, which keep their priorities. */
   readonly rules: SecurityRule[];
 }
@@ -164,6 +165,7 @@ export function compareRules(
       .filter((rule) => isOurs(rule) && isCompared(rule) && desiredTexts.get(rule.name ?? '') !== textOf(rule))
       .map(describeRule),
     foreign: inbound.filter((rule) => !isOurs(rule)).map(describeRule),
+    foreignRules: inbound.filter((rule) => !isOurs(rule)),
     rules: [...desired, ...kept, ...foreign],
   };
 }

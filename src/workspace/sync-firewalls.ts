@@ -1,9 +1,10 @@
 /** Compares the clouds' firewalls with the settings, and changes them. */
+import { inForce } from '../config/settings.ts';
 import { failureIn, isBeltError } from '../errors.ts';
 import { DRIVERS } from '../../drivers/registry.ts';
 import { scopeOf } from '../planning/groups/outages.ts';
 import type { NetworkPlan } from '../planning/network/plan.ts';
-import type { RuleChange } from '../provision/firewall.ts';
+import type { PlannedPlace, RuleChange } from '../provision/firewall.ts';
 import { record } from '../state/machine-records.ts';
 import { currentFleet } from './inventory/clouds.ts';
 import { queryProvider } from './provider-outage.ts';
@@ -48,7 +49,18 @@ export interface UnreadFirewall {
   readonly why: string;
 }
 
-interface FirewallComparison {
+/** How long a cloud may take to list a new firewall or a changed rule, ms. */
+export const LISTED_MS = 15_000;
+
+/** A provider or region that has answered, with its planned rules. */
+interface ReadFirewall {
+  readonly place: string;
+  readonly places: readonly PlannedPlace[];
+  readonly changes: readonly RuleChange[];
+}
+
+export interface FirewallComparison {
+  readonly read: readonly ReadFirewall[];
   readonly changes: readonly RuleChange[];
   readonly unread: readonly UnreadFirewall[];
 }
@@ -58,14 +70,14 @@ export async function compareFirewalls(
   ws: WorkspaceView,
   unavailable: readonly string[] = [],
 ): Promise<FirewallComparison> {
-  if (!hasFirewalls(ws)) return { changes: [], unread: [] };
+  if (!hasFirewalls(ws)) return { read: [], changes: [], unread: [] };
 
   const { state, tag } = ws.cluster();
   const planned = await planCluster(ws, state);
   const recorded = [...state.openedRules, ...(await storedServiceRules(ws))];
   const open = new Set(await readOpenNodes(ws, state));
 
-  const changes: RuleChange[] = [];
+  const read: ReadFirewall[] = [];
   const unread: UnreadFirewall[] = [];
   for (const [driver, client] of planned.firewalls)
     for (const [region, places] of byRegion(client, placesFor(driver, planned, open))) {
@@ -77,13 +89,25 @@ export async function compareFirewalls(
 
       const compare = (signal: AbortSignal): Promise<RuleChange[]> => client.compare(tag, places, recorded, signal);
       const found = await queryProvider(ws, driver, compare, { region }).catch(failureIn);
-      if (!isBeltError(found)) changes.push(...found);
+      if (!isBeltError(found)) read.push({ place, places, changes: found });
       // A failing region may answer with any error, and must not keep the others from changing.
       else if (found.code === 'driver_unavailable' || (region !== null && found.code.startsWith('driver')))
         unread.push({ place, why: found.message });
       else throw found;
     }
-  return { changes, unread };
+  return { read, changes: read.flatMap(({ changes }) => changes), unread };
+}
+
+/** The clouds in which belt leaves the operators' rules as they are. */
+export async function driversWithoutAllowFrom(ws: WorkspaceView): Promise<string[]> {
+  const settings = await ws.settings();
+  const drivers = new Set(Object.values(ws.cluster().state.machines).map(({ driver }) => driver));
+  return [...drivers].filter(
+    (driver) =>
+      DRIVERS[driver]?.firewalls !== undefined &&
+      inForce(settings, driver, 'firewall')?.value !== false &&
+      (settings.blocks[driver]?.['allow_from'] ?? settings.top.allow_from) === undefined,
+  );
 }
 
 /** Asks first if the change would lock this computer out. */

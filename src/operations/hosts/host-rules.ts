@@ -194,9 +194,17 @@ interface ServerRules {
   readonly isWidened: boolean;
 }
 
-async function readServers(ws: WorkspaceView, swarm: Swarm, members: Members): Promise<ServerRules> {
+async function readServers(
+  ws: WorkspaceView,
+  swarm: Swarm,
+  members: Members,
+  { withMembers = false } = {},
+): Promise<ServerRules> {
   const { rows, machines, running } = members;
-  const [read, listed] = await together(onServers(ws, running, readRules), readDockerNodes(swarm).catch(failureIn));
+  const [read, listed] = await together(
+    onServers(ws, running, (shell) => readRules(shell, { withMembers })),
+    readDockerNodes(swarm).catch(failureIn),
+  );
   // Docker may require the update to regain its quorum. Without its list, no address can be dropped.
   const others = isBeltError(listed)
     ? (await readSample(ws, members)).flatMap((one) => one.members)
@@ -233,6 +241,36 @@ export async function findAlteredRules(ws: WorkspaceView, swarm: Swarm): Promise
   const differs = ({ digest }: InstalledRules): boolean =>
     areMembersKnown ? digest !== digestOf(rules) : digest === null;
   return { altered: read.flatMap((one) => (one.ok && differs(one.value) ? one.name : [])), unread };
+}
+
+export interface SurplusMembers {
+  /** The servers that admit each source, and whether `member_addresses` still lists it. */
+  readonly admitted: ReadonlyMap<string, { readonly names: readonly string[]; readonly isWanted: boolean }>;
+  /** The servers that are down or did not answer. */
+  readonly unread: readonly string[];
+}
+
+/** Logs in to the servers of a swarm that has rules, and finds the sources that they admit besides the nodes. */
+export async function findSurplusMembers(ws: WorkspaceView, swarm: Swarm): Promise<SurplusMembers> {
+  if ((await hostRulesRecord.value(swarm)).digest === null || (await isInMesh(swarm)))
+    return { admitted: new Map(), unread: [] };
+
+  const members = await readMembers(ws, swarm);
+  const { read, rules } = await readServers(ws, swarm, members, { withMembers: true });
+  const unread = [...members.down, ...read.filter(({ ok }) => !ok)].map(({ name }) => name);
+
+  // The members include each server's own addresses, so a source is only known to be surplus if all have answered.
+  const listed = new Set((await rulesFor(ws, [])).members);
+  const wanted = new Set(rules.members);
+  const isShown = (source: string): boolean => listed.has(source) || (unread.length === 0 && !wanted.has(source));
+  const found = read.flatMap((one) =>
+    one.ok ? one.value.members.filter(isShown).map((source) => ({ source, name: one.name })) : [],
+  );
+
+  const admitted = [...Map.groupBy(found, ({ source }) => source)].map(
+    ([source, same]) => [source, { names: same.map(({ name }) => name), isWanted: listed.has(source) }] as const,
+  );
+  return { admitted: new Map(admitted), unread };
 }
 
 /** `follow` trusts the record, `repair` compares every server, and `install` also gives rules to a swarm that has none. */

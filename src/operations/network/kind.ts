@@ -122,15 +122,12 @@ async function releaseFixedNodes(ws: Workspace): Promise<string | null> {
   return failure === undefined || failure.code === 'locked' ? null : failureText(failure);
 }
 
-/** How long a cloud may take to list a new firewall or rule, ms. */
-const LISTED_MS = 15_000;
-
 /** Compares again only if a firewall was changed or could not be read. */
 async function remaining(input: ApplyInput): Promise<readonly Wait[]> {
   if (!input.changes.own && !input.hasWaits) return [];
 
   const isSettled = ({ changes }: KindPlan): boolean => changes.length === 0;
-  const looks = { forMs: input.changes.own ? LISTED_MS : 0 };
+  const looks = { forMs: input.changes.own ? (await sync()).LISTED_MS : 0 };
   const { changes, waits = [] } = await pollUntil(() => planClouds(input), isSettled, looks, input.ws.signal);
   const left = changes.map(({ summary }): Wait => ({ group: null, why: summary, forMs: null, next: 'belt apply' }));
   return [...waits, ...left];
