@@ -18,7 +18,7 @@
 # Additional SSH key of the cloud account, unless the driver's block sets one.
 #ssh_key_fingerprint: 3b:16:bf:e4:8b:00:8b:b8:59:8c:a9:d3:f0:19:45:fa
 
-# Public keys to authorize in addition to the cluster's own key. A removed key still logs in on existing machines.
+# Public keys to authorize in addition to the cluster's own key. belt also adds and removes them on existing machines.
 #ssh_keys:
 #  - ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKlPcpBnzv3sGwrkISTvVVkZvjlPZ3gMUmfe1AzkpYP9 you@example.com
 

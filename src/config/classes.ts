@@ -47,10 +47,10 @@ const RULES_AND_BOOTSTRAP: Reach = { ...BOOTSTRAP, via: ['rules', 'bootstrap'] }
 const OVERLAY_PORT: Reach = { ...FIXED, via: ['rules'] };
 const HOST_ADDRESS: Reach = { kind: 'command', command: 'belt network apply' };
 const UPGRADE = 'belt swarm upgrade --help';
-const AUTHORIZED_KEY: Reach = {
+const ACCOUNT_KEY: Reach = {
   ...NEW,
-  advice:
-    'A removed key still logs in there, and an added one does not. Edit ~/.ssh/authorized_keys on them with belt exec.',
+  via: ['keys'],
+  advice: 'belt removes the former key from them. To add the new one there, list it in ssh_keys.',
 };
 const NEW_NETWORK: Reach = {
   ...NEW,
@@ -89,8 +89,8 @@ export const CLASSES = {
     ...facts(REPLACES, ['driver', 'region']),
     ...facts(REPLACES, ['image'], CREATING),
     ...facts(LOGIN, ['ssh_user'], [...CLOUDS, 'generic', 'plugin']),
-    ...facts(AUTHORIZED_KEY, ['ssh_keys'], CREATING),
-    ...facts(AUTHORIZED_KEY, ['ssh_key_fingerprint'], ['digitalocean', 'ec2', 'openstack']),
+    ...facts({ ...APPLIED, via: ['keys'] }, ['ssh_keys']),
+    ...facts(ACCOUNT_KEY, ['ssh_key_fingerprint'], ['digitalocean', 'ec2', 'openstack']),
     ...facts(NEW, ['cloud_init', 'install_at_boot'], WITH_USER_DATA),
     ...facts(NEW, ['engine_install_url'], WITH_ENGINE),
     // An engine keeps the addresses with which it joined, and belt can only read the advertised one back.
@@ -133,7 +133,7 @@ export const CLASSES = {
     },
     digitalocean: {
       ...CLOUD_BLOCK,
-      ...facts(AUTHORIZED_KEY, ['ssh_key_fingerprint']),
+      ...facts(ACCOUNT_KEY, ['ssh_key_fingerprint']),
       ...facts(NEW, ['monitoring', 'ipv6']),
       ...facts(NONE, ['api_url']),
       ...preferences(NONE, ['calls_per_hour', 'calls_per_minute', 'concurrency']),
@@ -141,7 +141,7 @@ export const CLASSES = {
     },
     ec2: {
       ...CLOUD_BLOCK,
-      ...facts(AUTHORIZED_KEY, ['ssh_key_fingerprint']),
+      ...facts(ACCOUNT_KEY, ['ssh_key_fingerprint']),
       ...facts(NEW, ['subnet', 'security_groups', 'disk_gb', 'instance_profile', 'manager_instance_profile']),
       ...facts(NEW, ['metadata_hop_limit', 'cpu_credits', 'free_plan', 'fallback_zones', 'fallback_types']),
       ...facts(NEW, ['whole_batches']),
@@ -159,7 +159,7 @@ export const CLASSES = {
     },
     openstack: {
       ...CLOUD_BLOCK,
-      ...facts(AUTHORIZED_KEY, ['ssh_key_fingerprint']),
+      ...facts(ACCOUNT_KEY, ['ssh_key_fingerprint']),
       ...facts(NEW, ['network', 'external_network', 'security_groups', 'disk_gb', 'config_drive', 'spread']),
       ...facts(NEW_NETWORK, ['dns']),
       ...facts(NONE, ['regions', 'price']),

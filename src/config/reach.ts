@@ -10,8 +10,8 @@ export interface Reach {
    * - `none`: the key sets nothing on a machine.
    */
   readonly kind: 'applied' | 'command' | 'fixed' | 'replaces' | 'new' | 'none';
-  /** What carries the value: the firewall rules, the steps of a bootstrap, or belt's own SSH login. */
-  readonly via?: readonly ('rules' | 'bootstrap' | 'login')[];
+  /** What carries the value: the firewall rules, the steps of a bootstrap, belt's own SSH login, or authorized_keys. */
+  readonly via?: readonly ('rules' | 'bootstrap' | 'login' | 'keys')[];
   /** What an operator runs after `belt cluster update`, besides a bootstrap. */
   readonly command?: string;
   /** For `new`: what to do about existing machines, if it is not to replace them. */

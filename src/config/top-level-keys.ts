@@ -47,7 +47,7 @@ export const TOP_LEVEL = {
     ),
     hasEffect({
       first: 'tell',
-      does: 'grants root access on every new machine to',
+      does: 'grants root access on every machine to',
       show: (line) => keyName(String(line)),
     }),
   ),

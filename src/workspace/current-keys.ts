@@ -3,32 +3,41 @@ import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 
 import { BeltError, cmd } from '../errors.ts';
+import { factsOfChange, inUseIn, PERSONAL_KEYS, personalKeyId, retiredIn } from '../planning/facts/withdrawals.ts';
 import { clusterFiles, clusterPublicKey } from '../state/cluster.ts';
 import { readFactsCache } from './facts/cache.ts';
+import { isOperator } from './facts/learn.ts';
 import { noteFacts } from './facts/publish.ts';
 import type { WorkspaceView } from './workspace.ts';
 import { hasStore } from './write-keys.ts';
 
-/** Every command learns the facts with the machines, so this check costs no request. */
-export const RETIRED_FACT = 'retired-ssh-keys';
-const RETIRED_MAX = 200;
+/** The ID of the withdrawal of the cluster's SSH keys. */
+export const SSH_KEYS = 'ssh-keys';
+export const RETIRED_FACT: string = `retired-${SSH_KEYS}`;
 
-const idOf = (blob: string): string => hash('sha256', blob).slice(0, 16);
+/** `blob` is a public key in base64. */
+export const sshKeyId = (blob: string): string => hash('sha256', blob).slice(0, 16);
 
-function retiredIds(ws: WorkspaceView): string[] {
-  const value = readFactsCache(ws).facts[RETIRED_FACT]?.value;
-  return Array.isArray(value) ? value : [];
-}
+const ownKeyId = (ws: WorkspaceView): string =>
+  sshKeyId(clusterPublicKey(clusterFiles(ws.home, ws.clusterName)).split(' ')[1] ?? '');
 
-/** `blobs` are public keys in base64. The next publication of the facts tells the other folders. */
-export function noteRetiredKeys(ws: WorkspaceView, blobs: readonly string[]): void {
-  noteFacts(ws, { [RETIRED_FACT]: [...new Set([...retiredIds(ws), ...blobs.map(idOf)])].slice(-RETIRED_MAX) });
-}
-
+/**
+ * A retired key stays in use until a rotation replaces it, and only then is its folder outdated. Every command learns
+ * the facts with the machines, so this check costs no request.
+ */
 export function hasRetiredSshKey(ws: WorkspaceView): boolean {
-  const files = clusterFiles(ws.home, ws.clusterName);
-  if (!existsSync(files.sshPublicKey)) return false;
-  return retiredIds(ws).includes(idOf(clusterPublicKey(files).split(' ')[1] ?? ''));
+  if (!existsSync(clusterFiles(ws.home, ws.clusterName).sshPublicKey)) return false;
+
+  const { facts } = readFactsCache(ws);
+  const id = ownKeyId(ws);
+  return retiredIn(facts, SSH_KEYS).includes(id) && inUseIn(facts)[SSH_KEYS]?.includes(id) !== true;
+}
+
+/** A restore gives the new machines this folder's key, even a retired one. It replaces that once the services run. */
+export function noteKeyInUse(ws: WorkspaceView): void {
+  if (!hasRetiredSshKey(ws)) return;
+  const change = { inUse: { [SSH_KEYS]: [ownKeyId(ws)] } };
+  noteFacts(ws, factsOfChange(readFactsCache(ws).facts, change, ws.ports.now()));
 }
 
 export function retiredKeyError(ws: WorkspaceView): BeltError {
@@ -45,4 +54,15 @@ export function retiredKeyError(ws: WorkspaceView): BeltError {
 /** Throws `refused`. The controller gets the next key from the rotation itself. */
 export function requireCurrentSshKey(ws: WorkspaceView): void {
   if (!ws.ports.env['BELT_CONTROLLER'] && hasRetiredSshKey(ws)) throw retiredKeyError(ws);
+}
+
+/** Remembers the personal keys that machines get before `ssh_keys` is a fact, so that belt can remove them later. */
+export function notePersonalKeys(ws: WorkspaceView, lines: readonly string[]): void {
+  if (lines.length === 0 || !isOperator(ws) || ws.choice.dryRun === true) return;
+
+  const { facts } = readFactsCache(ws);
+  if ('ssh_keys' in facts) return;
+
+  const ids = [...new Set([...(inUseIn(facts)[PERSONAL_KEYS] ?? []), ...lines.map(personalKeyId)])];
+  noteFacts(ws, factsOfChange(facts, { inUse: { [PERSONAL_KEYS]: ids } }, ws.ports.now()));
 }

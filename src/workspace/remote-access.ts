@@ -22,6 +22,13 @@ const BOOT_MS = 15_000;
 /** The same for a machine that belt has not been on yet, as bootstrap would wait for it. */
 export const FIRST_BOOT_MS = 120_000;
 
+interface AccessOptions {
+  /** Each connection tests whether the machine accepts the key now. A rejection is final. */
+  readonly forceLogin?: boolean;
+  /** Default: the cluster's current key. */
+  readonly key?: SshPrivateKey;
+}
+
 /**
  * Opens connections and remembers which keys were met for the first time; {@link pinNewKeys} writes them down once at
  * the end.
@@ -37,12 +44,11 @@ export class RemoteAccess {
   #connections: Promise<MachineConnections> | undefined;
   #refreshed: Promise<void> | undefined;
 
-  /** With `forceLogin`, each connection tests whether the machine accepts the key now. A rejection is final. */
-  constructor(ctx: Workspace, { files, state }: ClusterView, { forceLogin = false } = {}) {
+  constructor(ctx: Workspace, { files, state }: ClusterView, { forceLogin = false, key }: AccessOptions = {}) {
     this.#ctx = ctx;
     this.#state = state;
     this.#keyFile = files.sshKey;
-    this.#key = readSshKey(files);
+    this.#key = key ?? readSshKey(files);
     this.#forceLogin = forceLogin;
   }
 

@@ -33,6 +33,10 @@ rm -rf /var/lib/systemd/random-seed /var/lib/systemd/credential.secret /var/log/
 : >/etc/machine-id
 
 home=$(getent passwd "$login" | cut -d: -f6)
+# cloud-init gives the keys to the image's default user too.
+cut -d: -f6 /etc/passwd | while read -r other; do
+  if grep -qs 'ssh-ed25519 [^ ]* belt-' "$other/.ssh/authorized_keys"; then rm -f "$other/.ssh/authorized_keys"; fi
+done
 rm -f /etc/ssh/ssh_host_* /etc/ssh/belt_host_key* /root/.ssh/authorized_keys "$home/.ssh/authorized_keys"
 sync
 fstrim / 2>/dev/null || :

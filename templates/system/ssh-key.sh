@@ -1,27 +1,80 @@
-# Adds or removes a key wherever authorized_keys has the old one. `old` and `new` are the base64 parts of public keys.
-set -eu
+# shellcheck shell=sh disable=SC1083,SC2016
+# Edits the authorized_keys files, and then prints what lets a user log in. A key is the base64 part of a public key.
+set -euf
+login={{login}}
+# `new` is added wherever one of the keys in `old` is.
 old={{old}}
 new={{new}}
-action={{action}}
+# Words of the form USER:KEY.
+remove={{remove}}
+# Whole lines for the login's file.
+append={{append}}
+
 # A new line keeps the options of the old one, such as from="...".
-program='action == "add" || !index($0, old) { print }
-  action == "add" && (at = index($0, old)) { head = substr($0, 1, at - 1); sub(/[^ \t]+[ \t]+$/, "", head)
-    print head "ssh-ed25519 " new substr($0, at + length(old)) }'
+program='BEGIN { olds = split(old, olds_at); split(remove, words)
+    for (at in words) if (index(words[at], user ":") == 1) removed[substr(words[at], length(user) + 2)] }
+  { isKept = 1; for (at = 1; at <= NF; at++) if ($at in removed) isKept = 0 }
+  isKept { print }
+  !/^[ \t]*#/ { for (one = 1; one <= olds; one++) if (at = index($0, olds_at[one])) {
+    head = substr($0, 1, at - 1); sub(/[^ \t]+[ \t]+$/, "", head)
+    print head "ssh-ed25519 " new substr($0, at + length(olds_at[one])); olds = 0 } }
+  END { if (ENVIRON["lines"] != "") print ENVIRON["lines"] }'
 # Replaces the file in one rename, so that a full disk leaves it as it was.
 replace='file=$(readlink -f "$1"); shift; cp -p "$file" "$file.belt-new"; chmod u+w "$file.belt-new"
   awk "$@" <"$file" >"$file.belt-new"; sync "$file.belt-new" 2>/dev/null || :; mv -f "$file.belt-new" "$file"'
-# cloud-init gives the key to the image's default user too.
-homes() {
-  if [ -n "${BELT_ROOT-}" ]; then echo ":$BELT_ROOT"
-  else { cat /etc/passwd; getent passwd {{user}} || :; } | cut -d: -f1,6; fi
+
+has() { grep -v '^[[:space:]]*#' "$file" | grep -qF "$1"; }
+
+edit() {
+  followed='' removed='' lines=''
+  for key in $old; do if has "$key" && ! has "$new"; then followed=$old; fi; done
+  for word in $remove; do if [ "${word%%:*}" = "$user" ] && has "${word#*:}"; then removed=$remove; fi; done
+  if [ "$user" = "$login" ]; then lines=$append append=''; fi
+  [ -n "$followed$removed$lines" ] || return 0
+
+  # Root must not follow links in a directory that another user controls.
+  set --
+  [ "$user" = root ] || [ "$user" = "$login" ] || set -- runuser -u "$user" --
+  "$@" env lines="$lines" sh -ec "$replace" sh "$file" \
+    -v user="$user" -v old="$followed" -v new="$new" -v remove="$removed" "$program" </dev/null
 }
-homes | while IFS=: read -r user home; do
-  for file in "$home/.ssh/authorized_keys" "$home/.ssh/authorized_keys2"; do
-    { [ -f "$file" ] && grep -qF "$old" "$file"; } || continue
-    if [ "$action" = add ] && grep -qF "$new" "$file"; then continue; fi
-    # Root must not follow links in a directory that another user controls.
-    set --
-    [ -z "$user" ] || [ "$user" = root ] || [ "$user" = {{user}} ] || set -- runuser -u "$user" --
-    "$@" sh -ec "$replace" sh "$file" -v action="$action" -v old="$old" -v new="$new" "$program" </dev/null
+
+# The settings of sshd for one user, with its defaults if they cannot be read.
+settings() {
+  PATH=$PATH:/usr/sbin sshd -T -C "user=$1,host=localhost,addr=127.0.0.1" 2>/dev/null ||
+    echo 'authorizedkeysfile .ssh/authorized_keys .ssh/authorized_keys2'
+}
+
+if [ -n "${BELT_ROOT-}" ]; then
+  users="$login:0:$BELT_ROOT"
+  of_login='authorizedkeysfile .ssh/authorized_keys'
+  of_root=$of_login
+else
+  # An operator and the controller may edit at the same time.
+  exec 9</etc/ssh
+  [ -z "$old$remove$append" ] || flock 9
+  # cloud-init gives the keys to the image's default user too.
+  users=$({ cat /etc/passwd; getent passwd "$login" || :; } | cut -d: -f1,3,6 | sort -u)
+  of_root=$(settings root)
+  of_login=$of_root
+  [ "$login" = root ] || of_login=$(settings "$login")
+fi
+
+files_in() { printf '%s\n' "$1" | sed -n 's/^authorizedkeysfile //p'; }
+root_files=$(files_in "$of_root")
+login_files=$(files_in "$of_login")
+
+printf '%s\n' "$users" | while IFS=: read -r user uid home; do
+  files=$login_files
+  [ "$user" != root ] || files=$root_files
+  for file in $files; do
+    case $file in *%*) file=$(printf '%s\n' "$file" | sed "s|%h|$home|g; s|%u|$user|g; s|%U|$uid|g; s|%%|%|g") ;; esac
+    case $file in /*) ;; *) file=$home/$file ;; esac
+    [ -f "$file" ] || continue
+    edit
+    printf 'belt: file %s %s\n' "$user" "${file#"${BELT_ROOT-none}"/}"
+    head -c 1000000 "$file" | awk '!/^[ \t]*#/ && /AAAA/ { print "belt: key " $0 }'
   done
 done
+printf '%s\n' "$of_root" "$of_login" | awk '/^(authorizedkeyscommand|trustedusercakeys) / && $2 != "none" { print "belt: source " $0 }'
+echo 'belt: end'

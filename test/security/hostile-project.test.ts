@@ -189,7 +189,7 @@ test('reports SSH keys, install scripts and hosts once, before creating anything
   );
   const { exit, stderr } = await fixture.belt('create', '1gb', 'mg0');
   expect(exit).toBe(0);
-  expect(stderr).toContain('.belt.yml:1: ssh_keys grants root access on every new machine to ssh-ed25519 SHA256:');
+  expect(stderr).toContain('.belt.yml:1: ssh_keys grants root access on every machine to ssh-ed25519 SHA256:');
   expect(stderr).toContain('.belt.yml:2: engine_install_url installs Docker Engine as root');
   expect((await fixture.belt('create', '1gb', 'mg1')).stderr).not.toContain('ssh_keys');
   await using server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');

@@ -125,9 +125,8 @@ test('a manager that was removed while it was off loses its access', TIMEOUT, as
   await run('kill mg1 --force --yes');
   expect((await run('swarm remove mg1 --force --yes')).stderr).toContain('may still have the CA key, the SSH key');
   expect(await exposed()).toEqual(['belt certs rotate', 'belt ssh-key rotate']);
-  const key = read('.belt/default/ssh_key');
-  expect((await site.quick('ssh-key rotate')).code).toBe(5);
-  expect(read('.belt/default/ssh_key')).toBe(key);
+  expect((await site.quick('ssh-key rotate')).code).toBe(3);
+  expect(await exposed()).toEqual(['belt certs rotate', 'belt ssh-key rotate']);
 
   await run('start mg1');
   await expect.poll(() => existsSync(`${rootOf('mg1')}/opt/belt/controller`), WAIT).toBe(false);

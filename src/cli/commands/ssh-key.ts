@@ -13,6 +13,5 @@ export const command = defineCommand({
     ctx.ui.report(rotated, (ui) => ui.line(`Replaced the SSH key on ${counted(rotated.machines.length, 'machine')}`));
     const others = hasStore(ctx) ? '' : 'Other operators need a new belt cluster export. ';
     ctx.ui.note(`${others}Disk snapshots still contain the previous key.`);
-    ctx.ui.warn('Earlier backups lack the new key. Without a schedule, take a new backup now: belt backup create');
   },
 });

@@ -9,7 +9,10 @@ import { authority, nodeCertificates } from './ways/authority.ts';
 import { backupKey } from './ways/backup-key.ts';
 import { deployTokens, operatorCertificates, readerCertificates } from './ways/certificates.ts';
 import { dockerAuthority, joinTokens } from './ways/docker.ts';
+import { firewall } from './ways/firewall.ts';
 import { invitations } from './ways/invitations.ts';
+import { logKey } from './ways/log-key.ts';
+import { clusterSshKey, personalSshKeys } from './ways/ssh-keys.ts';
 import { storeMembers } from './ways/store-members.ts';
 
 export const WAYS_IN: readonly WayIn[] = [
@@ -18,11 +21,15 @@ export const WAYS_IN: readonly WayIn[] = [
   readerCertificates,
   deployTokens,
   invitations,
+  personalSshKeys,
+  firewall,
   backupKey,
+  clusterSshKey,
   authority,
   nodeCertificates,
   dockerAuthority,
   joinTokens,
+  logKey,
 ];
 
 export const withdrawalsOf = (ways: readonly WayIn[]): Withdrawal[] => [

@@ -1,36 +1,34 @@
 /**
- * Replaces the cluster's SSH key. `ssh_key` always works on every machine: the next key waits in `ssh_key.new` until
- * each machine has accepted a login with it, and the previous key is removed over a login with the new one.
+ * Replaces the cluster's SSH key. The next key waits in `ssh_key.new` until the running machines have accepted a login
+ * with it. The previous keys stay in `ssh_key.old` until every machine has dropped them, so belt can still log in to a
+ * machine that was off.
  */
 import { existsSync, readFileSync } from 'node:fs';
 
-import { asRoot } from '../../bootstrap/login.ts';
-import { within } from '../../concurrency/clock.ts';
-import { runAll } from '../../concurrency/run-all.ts';
 import { clusterClaim } from '../../config/consent.ts';
-import { BeltError, cmd, isBeltError } from '../../errors.ts';
-import { renderShell } from '../../files/template.ts';
-import { compressNames } from '../../range/compress.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
+import { RECORD_WORK } from '../../planning/facts/withdrawals.ts';
+import type { SshPrivateKey } from '../../ssh/client.ts';
 import { generateSshKeyPair } from '../../ssh/key-pair.ts';
 import { type ClusterFiles, clusterPublicKey } from '../../state/cluster.ts';
 import type { MachineRecord } from '../../state/state.ts';
-import { quoteMachine } from '../../swarm/client/agent-errors.ts';
 import { authorizedKeysRecord, keysRecord } from '../../swarm/records/keys.ts';
-import { RemoteAccess } from '../../workspace/remote-access.ts';
+import { previousSshKeys, readSshKey } from '../../workspace/access/ssh-key.ts';
+import { requireCurrentSshKey, SSH_KEYS, sshKeyId } from '../../workspace/current-keys.ts';
 import { keyIdsOf } from '../../workspace/former-managers.ts';
-import { requireCluster } from '../../workspace/require-cluster.ts';
+import type { KeyChanges } from '../../workspace/key-store-port.ts';
 import { propose, stepOn } from '../../workspace/propose.ts';
+import { RemoteAccess } from '../../workspace/remote-access.ts';
+import { requireCluster } from '../../workspace/require-cluster.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { withLease } from '../../workspace/with-lease.ts';
+import { doWork, recordAccess, retiredIds } from '../../workspace/withdrawals.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
-import { updateController } from '../controller/install-controller.ts';
-import type { KeyChanges } from '../../workspace/key-store-port.ts';
 import { writeKeys } from '../../workspace/write-keys.ts';
-import { noteRetiredKeys } from '../../workspace/current-keys.ts';
-import { confirmFacts } from '../../workspace/facts/confirm.ts';
+import { updateController } from '../controller/install-controller.ts';
+import { blobOf, describeFailures, editKeys, onMachines } from '../hosts/authorized-keys.ts';
 
-const CONCURRENCY = 50;
-const TIMEOUT_MS = { connect: 10_000, machine: 90_000 } as const;
+const FINISH = cmd`belt access finish`;
 
 export interface RotatedSshKey {
   readonly publicKey: string;
@@ -43,148 +41,202 @@ const keyFiles = (files: ClusterFiles, suffix: 'new' | 'old' | 'retired'): Clust
   sshPublicKey: `${files.sshKey}.${suffix}.pub`,
 });
 
-/** The private key comes last, so a pair is complete if that file exists. */
-const copyOf = (from: ClusterFiles, to: ClusterFiles): KeyChanges => ({
-  [to.sshPublicKey]: readFileSync(from.sshPublicKey, 'utf8'),
-  [to.sshKey]: readFileSync(from.sshKey, 'utf8'),
-});
+const textOf = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
+const blobOfKey = ({ publicKey }: SshPrivateKey): string => blobOf(publicKey);
+const idOfKey = (key: SshPrivateKey): string => sshKeyId(blobOfKey(key));
+const machinesOf = (ws: Workspace): MachineRecord[] => Object.values(ws.cluster().state.machines);
+const isRetired = (ws: Workspace, blob: string): boolean => retiredIds(ws, SSH_KEYS).includes(sshKeyId(blob));
 
+/** Each connection tests whether the machine accepts this key now. */
+const accessWith = (ws: Workspace, key: SshPrivateKey): RemoteAccess =>
+  new RemoteAccess(ws, ws.cluster(), { forceLogin: true, key });
+
+/** The private key comes last, so a pair is complete if that file exists. */
 const moveOf = (from: ClusterFiles, to: ClusterFiles): KeyChanges => ({
-  ...copyOf(from, to),
+  [to.sshPublicKey]: textOf(from.sshPublicKey),
+  [to.sshKey]: textOf(from.sshKey),
   [from.sshKey]: null,
   [from.sshPublicKey]: null,
 });
 
-/** Throws `refused` while the previous key is still in use, and `partly` afterwards. A rerun continues. */
+/** The keys of lost and recreated folders, in base64. */
+async function keysOfFolders(ws: Workspace): Promise<string[]> {
+  if (!(await hasSwarm(ws))) return [];
+  return (await withSwarm(ws, ws.cluster(), (swarm) => authorizedKeysRecord.value(swarm))).keys;
+}
+
+/** The keys that operators have used so far, in base64. */
+async function keysInUse(ws: Workspace): Promise<string[]> {
+  const { files } = ws.cluster();
+  return [...[readSshKey(files), ...previousSshKeys(files)].map(blobOfKey), ...(await keysOfFolders(ws))];
+}
+
+/** The IDs of every key that an operator's folder has, and that a machine may accept. */
+export async function sharedSshKeys(ws: Workspace): Promise<string[]> {
+  const next = keyFiles(ws.cluster().files, 'new');
+  const waiting = existsSync(next.sshKey) ? [idOfKey(readSshKey(next))] : [];
+  return [...new Set([...(await keysInUse(ws)).map(sshKeyId), ...waiting])];
+}
+
+/** Throws `refused` if nothing was changed, and `partly` while a machine may accept the previous key. */
 export function rotateSshKey(here: Workspace): Promise<RotatedSshKey> {
   const { files } = requireCluster(here);
-  const [next, old, retired] = [keyFiles(files, 'new'), keyFiles(files, 'old'), keyFiles(files, 'retired')];
-  clusterPublicKey(files);
+  readSshKey(files);
+
   return withLease(here, async (ws) => {
-    const machines = Object.keys(ws.cluster().state.machines);
+    requireCurrentSshKey(ws);
+    const machines = machinesOf(ws).map(({ name }) => name);
     await propose(ws, stepOn('update', machines, 'add a new SSH key, test it, and remove the previous one'));
-    if (!existsSync(old.sshKey)) {
-      await authorizeNext(ws, files, next);
-      await writeKeys(ws, copyOf(files, old));
-    }
-    if (existsSync(next.sshKey)) await writeKeys(ws, moveOf(next, files));
-    ws.consents.add([clusterClaim(ws.clusterName, clusterPublicKey(files))]);
-    if (ws.cluster().state.hasController === true) await updateController(ws);
 
-    const isFormed = await hasSwarm(ws, { isFresh: true });
-    const others = isFormed
-      ? (await withSwarm(ws, ws.cluster(), (swarm) => authorizedKeysRecord.value(swarm))).keys
-      : [];
-    // Other folders must not give these keys to new machines, even if one machine keeps this command from finishing.
-    noteRetiredKeys(
-      ws,
-      [blobOf(old), ...others].filter((key) => key !== blobOf(files)),
-    );
-    await confirmFacts(ws);
-    await removePrevious(ws, files, old, others);
-    if (isFormed)
-      await withSwarm(ws, ws.cluster(), async (swarm) => {
-        await keysRecord.update(swarm, (keys) => ({ ...keys, ssh: keyIdsOf(files).ssh }));
-        if (others.length > 0) await authorizedKeysRecord.update(swarm, (record) => ({ ...record, keys: [] }));
-      });
+    // This comes first, because it refuses a folder that cannot give the other members the new key.
+    const next = idOfKey(await ensureNextKey(ws));
+    const ids = (await keysInUse(ws)).map(sshKeyId).filter((id) => id !== next);
+    await recordAccess(ws, {
+      retired: { [SSH_KEYS]: ids },
+      inUse: { [SSH_KEYS]: [idOfKey(readSshKey(files))] },
+      due: [SSH_KEYS, RECORD_WORK],
+    });
 
-    // Listed hosts that are not in use, and disk snapshots, accept only this key.
-    await writeKeys(ws, moveOf(old, retired));
+    await doWork(ws, [SSH_KEYS], () => withdrawSshKeys(ws));
     return { publicKey: clusterPublicKey(files), machines };
   });
 }
 
-async function authorizeNext(ws: Workspace, current: ClusterFiles, next: ClusterFiles): Promise<void> {
-  if (!existsSync(next.sshKey)) {
-    const { privateKey, publicKey } = generateSshKeyPair(`belt-${ws.clusterName}`);
-    await writeKeys(ws, { [next.sshPublicKey]: `${publicKey}\n`, [next.sshKey]: privateKey });
-  }
-  const logins = [loginWith(ws, current), loginWith(ws, next)];
-  const failure = await onMachines(ws, 'Adding the new key', async (machine) => {
-    // The second run changes nothing, and proves that the new key gives root access.
-    for (const login of logins) await login(machine, script('add', machine, blobOf(current), next));
+/** Replaces the key in use if it is retired, and removes every retired key from the machines. Throws `partly`. */
+export async function withdrawSshKeys(here: Workspace): Promise<void> {
+  const { files } = requireCluster(here);
+  const isRotating = [keyFiles(files, 'new'), keyFiles(files, 'old')].some(({ sshKey }) => existsSync(sshKey));
+  if (!isRotating && retiredIds(here, SSH_KEYS).length === 0) return;
+
+  await withLease(here, async (ws) => {
+    requireCurrentSshKey(ws);
+    if (existsSync(keyFiles(files, 'new').sshKey) || isRetired(ws, blobOfKey(readSshKey(files)))) await switchKey(ws);
+
+    const hasSwitched = existsSync(keyFiles(files, 'old').sshKey);
+    const controllerFailure = hasSwitched ? await announceKey(ws) : undefined;
+    await removeRetiredKeys(ws);
+    if (controllerFailure !== undefined)
+      throw new BeltError('partly', `Failed to give the controller the new SSH key: ${controllerFailure.message}`, {
+        cause: controllerFailure,
+        hint: FINISH,
+      });
+
+    await forgetRetiredKeys(ws, { hasSwitched });
   });
-  if (failure !== null)
-    throw new BeltError('refused', `The SSH key was not replaced. Failed to add the new key on ${failure}`, {
-      hint: { commands: [cmd`belt ls`], text: 'Start or remove those machines, then rerun belt ssh-key rotate.' },
-    });
 }
 
-/** `others` are the keys of lost and recreated folders, in base64. */
-async function removePrevious(
+/** A lock-out also retires the next key of an interrupted rotation. */
+async function ensureNextKey(ws: Workspace): Promise<SshPrivateKey> {
+  const next = keyFiles(ws.cluster().files, 'new');
+  if (existsSync(next.sshKey) && !isRetired(ws, blobOfKey(readSshKey(next)))) return readSshKey(next);
+
+  const { privateKey, publicKey } = generateSshKeyPair(`belt-${ws.clusterName}`);
+  await writeKeys(ws, { [next.sshPublicKey]: `${publicKey}\n`, [next.sshKey]: privateKey });
+  return readSshKey(next);
+}
+
+/** Adds `key` wherever one of this folder's other keys is, and proves that it gives root access. */
+async function authorize(
   ws: Workspace,
-  current: ClusterFiles,
-  old: ClusterFiles,
-  others: readonly string[],
+  access: RemoteAccess,
+  machine: MachineRecord,
+  key: SshPrivateKey,
 ): Promise<void> {
-  const login = loginWith(ws, current);
-  const oldLogin = loginWith(ws, old, { forceLogin: true });
-  const isRejected = (error: unknown): boolean | Promise<never> =>
-    isBeltError(error, 'ssh_auth') || Promise.reject(error);
-  const keys = [...new Set([blobOf(old), ...others])].filter((key) => key !== blobOf(current));
-  const failure = await onMachines(ws, 'Removing the previous key', async (machine) => {
-    const remove = keys.map((key) => script('remove', machine, key, current)).join('\n');
-    // The controller may have created a machine with the previous key since an interrupted run.
-    if (await login(machine, remove).catch(isRejected)) {
-      await oldLogin(machine, script('add', machine, blobOf(old), current));
-      await login(machine, remove);
-    }
-    if (!(await oldLogin(machine, 'true').catch(isRejected)))
-      throw new BeltError('failed', `${machine.name} accepts the key from another source than authorized_keys`);
-  });
-  if (failure !== null)
-    throw new BeltError('partly', `The new SSH key is in use. Failed to remove the previous key from ${failure}`, {
-      hint: cmd`belt ssh-key rotate`,
-    });
+  const { files } = ws.cluster();
+  const previous = [readSshKey(files), ...previousSshKeys(files)].map(blobOfKey);
+  await editKeys(ws, access, machine, { follow: { previous, next: blobOfKey(key) } });
+  await editKeys(ws, accessWith(ws, key), machine);
 }
 
-function blobOf(files: ClusterFiles): string {
-  const [, blob] = /^\S+ ([A-Za-z0-9+/=]{60,})/.exec(clusterPublicKey(files)) ?? [];
-  if (blob !== undefined) return blob;
-  throw new BeltError('state_damaged', `${files.sshPublicKey} is not a public key`, {
-    hint: cmd`ssh-keygen -y -f ${files.sshKey}`,
-  });
-}
-
-function script(action: 'add' | 'remove', { sshUser: user }: MachineRecord, old: string, next: ClusterFiles): string {
-  return renderShell('system/ssh-key.sh', { action, user, old, new: blobOf(next) });
-}
-
-/** Returns a function that runs a script as root, over a connection with the key in `files`. */
-function loginWith(
-  ws: Workspace,
-  files: ClusterFiles,
-  { forceLogin = false } = {},
-): (machine: MachineRecord, text: string) => Promise<undefined> {
-  const access = new RemoteAccess(ws, { ...ws.cluster(), files }, { forceLogin });
-  return async (machine, text) => {
-    const signal = within(TIMEOUT_MS.machine, ws.signal);
-    await using connection = await access.connect(machine, signal, TIMEOUT_MS.connect);
-    const { code, stderr } = await connection.exec(asRoot(machine, text), { signal });
-    if (code !== 0)
-      throw new BeltError('remote_command', quoteMachine(machine.name, stderr.trim() || `exit code ${code}`));
-    return undefined;
-  };
-}
-
-/** Returns the machines on which `act` failed, with the first reason, or null. */
-async function onMachines(
-  ws: Workspace,
-  title: string,
-  act: (machine: MachineRecord) => Promise<void>,
-): Promise<string | null> {
-  const machines = Object.values(ws.cluster().state.machines);
-  const outcomes = await ws.during('change', title, machines.length, (report) =>
-    runAll(machines, act, {
-      limit: CONCURRENCY,
-      signal: ws.signal,
-      nameOf: ({ name }) => name,
-      onDone: (_outcome, done, failed) => report({ done, failed }),
-    }),
+/** Makes the next key the current one, unless no machine has accepted it. */
+async function switchKey(ws: Workspace): Promise<void> {
+  const { files } = ws.cluster();
+  const next = await ensureNextKey(ws);
+  const access = new RemoteAccess(ws, ws.cluster());
+  const outcomes = await onMachines(ws, 'Adding the new key', machinesOf(ws), (machine) =>
+    authorize(ws, access, machine, next),
   );
-  ws.signal.throwIfAborted();
-  const failed = outcomes.filter((outcome) => !outcome.ok);
-  return failed[0] === undefined
-    ? null
-    : `${compressNames(failed.map(({ name }) => name))}: ${failed[0].error.message}`;
+  if (outcomes.length > 0 && outcomes.every(({ ok }) => !ok)) {
+    const message = `The SSH key was not replaced. Failed to add the new key on ${describeFailures(outcomes)}`;
+    throw new BeltError('partly', message, { hint: FINISH });
+  }
+
+  // An interrupted run may have written some of these files.
+  const old = keyFiles(files, 'old');
+  const current = readSshKey(files);
+  if (![next, ...previousSshKeys(files)].some(({ publicKey }) => publicKey === current.publicKey))
+    await writeKeys(ws, {
+      [old.sshPublicKey]: `${textOf(old.sshPublicKey)}${clusterPublicKey(files)}\n`,
+      [old.sshKey]: `${textOf(old.sshKey)}${textOf(files.sshKey).trimEnd()}\n`,
+    });
+  await writeKeys(ws, moveOf(keyFiles(files, 'new'), files));
+}
+
+/**
+ * Keeps other folders and the controller from giving a previous key to new machines, even if one machine keeps the
+ * rotation from finishing. Returns why the controller did not get the new key.
+ */
+async function announceKey(ws: Workspace): Promise<BeltError | undefined> {
+  const { files, state } = ws.cluster();
+  const current = idOfKey(readSshKey(files));
+  ws.consents.add([clusterClaim(ws.clusterName, clusterPublicKey(files))]);
+
+  const known = retiredIds(ws, SSH_KEYS);
+  const ids = (await keysInUse(ws)).map(sshKeyId).filter((id) => id !== current && !known.includes(id));
+  await recordAccess(ws, { retired: { [SSH_KEYS]: ids }, inUse: { [SSH_KEYS]: [current] }, due: [RECORD_WORK] });
+
+  return state.hasController === true ? updateController(ws).then(() => undefined, failureIn) : undefined;
+}
+
+async function requireRejected(ws: Workspace, machine: MachineRecord, key: SshPrivateKey): Promise<void> {
+  const result = await editKeys(ws, accessWith(ws, key), machine).catch(failureIn);
+  if (isBeltError(result, 'ssh_auth')) return;
+  if (isBeltError(result)) throw result;
+  throw new BeltError('failed', `${machine.name} accepts the key from another source than authorized_keys`);
+}
+
+async function removeRetiredKeys(ws: Workspace): Promise<void> {
+  const { files } = ws.cluster();
+  const current = readSshKey(files);
+  const previous = previousSshKeys(files);
+  const access = new RemoteAccess(ws, ws.cluster());
+  const isUnwanted = ({ blob }: { readonly blob: string }): boolean => isRetired(ws, blob);
+
+  const outcomes = await onMachines(ws, 'Removing the previous key', machinesOf(ws), async (machine) => {
+    const { keys } = await editKeys(ws, access, machine);
+    const remove = keys.filter(isUnwanted);
+
+    // The machine was off during the switch, or the controller has created it with a previous key.
+    const hasCurrent = keys.some(({ user, blob }) => user === machine.sshUser && blob === blobOfKey(current));
+    if (remove.length > 0 && !hasCurrent) await authorize(ws, access, machine, current);
+    if (remove.length > 0 && (await editKeys(ws, access, machine, { remove })).keys.some(isUnwanted))
+      throw new BeltError('failed', `authorized_keys on ${machine.name} did not keep the change`);
+
+    // Each rejected login counts towards a ban, so keys that the machine never had are not tried.
+    const tested = previous.filter(
+      (key) => key === previous.at(-1) || remove.some(({ blob }) => blob === blobOfKey(key)),
+    );
+    for (const key of tested) await requireRejected(ws, machine, key);
+  });
+
+  const failure = describeFailures(outcomes);
+  if (failure === null) return;
+  throw new BeltError('partly', `The new SSH key is in use. Failed to remove the previous key from ${failure}`, {
+    hint: { commands: [FINISH], text: 'Start or remove those machines first.' },
+  });
+}
+
+async function forgetRetiredKeys(ws: Workspace, { hasSwitched }: { readonly hasSwitched: boolean }): Promise<void> {
+  const { files } = ws.cluster();
+  if (await hasSwarm(ws))
+    await withSwarm(ws, ws.cluster(), async (swarm) => {
+      if (hasSwitched) await keysRecord.update(swarm, (keys) => ({ ...keys, ssh: keyIdsOf(files).ssh }));
+      await authorizedKeysRecord.update(swarm, (record) => ({
+        ...record,
+        keys: record.keys.filter((blob) => !isRetired(ws, blob)),
+      }));
+    });
+
+  // Listed hosts that are not in use, and disk snapshots, accept only the previous key.
+  if (hasSwitched) await writeKeys(ws, moveOf(keyFiles(files, 'old'), keyFiles(files, 'retired')));
 }

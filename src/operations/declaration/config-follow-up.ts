@@ -7,6 +7,8 @@ export const affectsRules = (key: string): boolean => reachOf(key).via?.includes
 
 export const affectsLogins = (key: string): boolean => reachOf(key).via?.includes('login') === true;
 
+export const affectsKeys = (key: string): boolean => reachOf(key).via?.includes('keys') === true;
+
 /** The command to run after `belt cluster update` has changed `key`, or null. `nodes` are the machines with an agent. */
 export function followUpCommand(key: string, nodes: readonly string[]): string | null {
   if (nodes.length === 0) return null;

@@ -24,7 +24,7 @@ import { requireSwarmPort } from '../../workspace/network/data-path-port.ts';
 import { SILENT } from '../../workspace/listener.ts';
 import { Workspace, type WorkspaceView } from '../../workspace/workspace.ts';
 import { placeClaims, knownPlaces } from '../backup-store/store-access.ts';
-import { affectsLogins, affectsRules, followUpCommand } from './config-follow-up.ts';
+import { affectsKeys, affectsLogins, affectsRules, followUpCommand } from './config-follow-up.ts';
 import { reportSettings, reportUnusedSettings } from './report-settings.ts';
 import { followSettings } from '../../workspace/inventory/follow-settings.ts';
 import { endDryRun, stepOn } from '../../workspace/propose.ts';
@@ -34,6 +34,8 @@ import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { requestKeys } from '../../workspace/facts/publish.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { authorOf } from '../../planning/facts/fact.ts';
+import { PERSONAL_KEYS, SETTING_WORK } from '../../planning/facts/withdrawals.ts';
+import { doWork, recordAccess } from '../../workspace/withdrawals.ts';
 import { networkSettings } from '../../workspace/network/network-settings.ts';
 import { draftSettings } from '../../workspace/read-settings.ts';
 import type { RuleChange } from '../../provision/firewall.ts';
@@ -134,6 +136,7 @@ export async function configureCluster(ws: Workspace, assignments: readonly stri
   const rules = changesRules ? await applyStoredRules(ws.with({})) : [];
   if (isUnreachable) await publishKeys(ws.with({}), null);
   if (keys.includes('member_addresses')) await applyMemberAddresses(ws.with({}));
+  if (settings !== null && keys.some(affectsKeys)) await applyPersonalKeys(ws.with({}), keys.filter(affectsKeys));
   if (choice !== null) ws.tell('driver_chosen', choice.notice);
   await warnAboutOverrides(ws, given);
 
@@ -182,6 +185,17 @@ async function applyMemberAddresses(ws: Workspace): Promise<void> {
   await (await import('../hosts/host-rules.ts')).repairHostRules(ws).catch((cause: unknown) => {
     const message = `The setting is stored, but the servers' rules were not updated: ${failureIn(cause).message}`;
     throw new BeltError('partly', message, { cause, hint: cmd`belt network apply` });
+  });
+}
+
+async function applyPersonalKeys(ws: Workspace, keys: readonly string[]): Promise<void> {
+  const { updatePersonalKeys } = await import('../hosts/personal-keys.ts');
+  const work = [PERSONAL_KEYS, ...keys.map((key) => SETTING_WORK + key)];
+  await doWork(ws, work, () => updatePersonalKeys(ws)).catch(async (cause: unknown) => {
+    const { message, hint } = failureIn(cause);
+    // An added key narrows nothing, so its publication has left no work for a rerun.
+    await recordAccess(ws, { due: [PERSONAL_KEYS] }).catch(failureIn);
+    throw new BeltError('partly', `The setting is stored. ${message}`, { cause, hint });
   });
 }
 

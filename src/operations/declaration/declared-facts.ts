@@ -88,6 +88,36 @@ export function noteDescribedFile(ws: WorkspaceView): void {
   }));
 }
 
+/** The keys that admit somebody, and that a cluster can do without. */
+const HOLDER_KEY = /(^|\.)(ssh_keys|ssh_key_fingerprint|open|member_addresses)$/;
+/** The digests of their values in the file that was last applied. */
+const HOLDERS_FACT = 'cluster-file-holders';
+
+/**
+ * A key that a file omits keeps its value. These keys are removed instead if the last applied file has set that value,
+ * because deleting the line must end the access.
+ */
+function deletedHolders(ws: WorkspaceView, values: FactValues): { config: Declared['config']; facts: FactValues } {
+  const { facts } = readFactsCache(ws);
+  const before = facts[HOLDERS_FACT]?.value;
+  const deleted = Object.entries(v.is(v.record(v.string(), v.string()), before) ? before : {})
+    .filter(([key, digest]) => !(key in values) && valueDigest(facts[key]?.value) === digest)
+    .map(([key]) => key.split('.'));
+
+  const now = Object.entries(values).flatMap(([key, value]) =>
+    HOLDER_KEY.test(key) ? [[key, valueDigest(value)]] : [],
+  );
+  return {
+    config: deleted.map((path) => ({
+      block: path.at(-2) ?? null,
+      key: path.at(-1) ?? '',
+      value: undefined,
+      place: '',
+    })),
+    facts: now.length > 0 || before !== undefined ? { [HOLDERS_FACT]: Object.fromEntries(now) } : {},
+  };
+}
+
 /** The file without its outdated values, with a warning for each. Omitted limits keep their `stored` values. */
 export async function currentDeclaration(declared: Declared, stored: Limits): Promise<CurrentDeclaration> {
   const { ws, sections } = declared;
@@ -105,11 +135,12 @@ export async function currentDeclaration(declared: Declared, stored: Limits): Pr
   // An earlier release applies an old file's limits to the groups, but leaves the fact.
   const shared = readFactsCache(ws).facts['limits']?.value;
   const kept = declared.limits !== undefined && v.is(Limits, shared) ? shared : stored;
+  const deleted = deletedHolders(ws, values);
   return {
-    config: declared.config.filter((entry) => !outdated.includes(dottedKey(entry))),
+    config: [...declared.config.filter((entry) => !outdated.includes(dottedKey(entry))), ...deleted.config],
     limits: limits ?? kept,
     sections: Object.fromEntries(SECTION_KEYS.map((key) => [key, unlessOutdated(declared, key, sections[key])])),
-    facts: { 'cluster-file': digest, ...(limits && { limits }) },
+    facts: { 'cluster-file': digest, ...deleted.facts, ...(limits && { limits }) },
     outdated: refusal,
   };
 }

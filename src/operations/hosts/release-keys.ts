@@ -8,6 +8,7 @@ import { authorizeKey } from '../../swarm/adoption/inspect-host.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { listedHosts } from './host-list.ts';
 import { machineShell, onHosts } from './host-shells.ts';
+import { releasePersonalKeys } from './personal-keys.ts';
 import { joinHostPort } from '../../net/addresses.ts';
 import { SSH_PORT } from '../../net/ports.ts';
 import { isRecreated } from './declared-hosts.ts';
@@ -28,6 +29,8 @@ export async function releaseKeys(
     .flatMap((name) => state.machines[name] ?? [])
     .filter((one) => usesOwnServers(one.driver) && !isRecreated(ws, one));
   if (hosts.length === 0) return;
+
+  await releasePersonalKeys(ws, hosts, HOST_MS);
 
   const listed = keepListed ? await listedHosts(ws) : [];
   const isListed = ({ name, id }: Machine): boolean =>

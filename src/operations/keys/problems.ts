@@ -51,7 +51,8 @@ const keyCheck: ProblemCheck = {
 async function differsFromRecord(files: ClusterFiles, swarm: RecordClient): Promise<boolean> {
   const { keyIdsOf } = await import('../../workspace/former-managers.ts');
   const { ssh } = await keysRecord.value(swarm);
-  return ssh !== null && ssh !== keyIdsOf(files).ssh && !existsSync(files.storeCache);
+  const isRotating = existsSync(`${files.sshKey}.old`);
+  return ssh !== null && ssh !== keyIdsOf(files).ssh && !existsSync(files.storeCache) && !isRotating;
 }
 
 const ownKeyCheck: ProblemCheck = {

@@ -39,7 +39,7 @@ import { type FailedCreate, rollBackCreate } from './roll-back-create.ts';
 import { checkUserData, userDataOf } from './user-data.ts';
 import { isolatedListers } from '../../workspace/provider-outage.ts';
 import { protectProject } from '../keys/ignore-files.ts';
-import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
+import { notePersonalKeys, requireCurrentSshKey } from '../../workspace/current-keys.ts';
 
 export interface CreateOptions {
   /** Whether to wait until the machines are active, up to the request's timeout. */
@@ -214,13 +214,16 @@ async function depsOf(
   const file = cloudInitFile(ws, settings);
   if (file !== undefined && !driver.abilities.userData)
     ws.tell('no_cloud_init', `Ignoring ${file}, because this driver does not support cloud-init`);
+  const personalKeys = (settings.top.ssh_keys?.value as string[] | undefined) ?? [];
+  notePersonalKeys(ws, personalKeys);
+
   const others = driversInPlay(store.state).filter((name) => name !== driver.name);
   return {
     store,
     tag,
     driver,
     otherDrivers: await isolatedListers(ws, others),
-    sshPublicKeys: [clusterPublicKey(files), ...((settings.top.ssh_keys?.value as string[] | undefined) ?? [])],
+    sshPublicKeys: [clusterPublicKey(files), ...personalKeys],
     onDown: (down) =>
       ws.tell(
         'driver_silent',

@@ -31,3 +31,19 @@ export const authorizedKeysRecord = new ClusterRecord(
   v.object({ version: v.literal(1), keys: v.array(v.pipe(v.string(), v.regex(/^[A-Za-z0-9+/=]{68,1000}$/))) }),
   { empty: { version: 1, keys: [] } },
 );
+
+/** The last comparison of the machines with `ssh_keys`. It spares a plan its logins while nothing has changed. */
+export const personalKeysRecord = new ClusterRecord(
+  'personal-keys',
+  v.object({
+    version: v.literal(1),
+    digest: v.string(),
+    /** When the newest machine was created, ms since 1970. */
+    createdUntil: v.number(),
+    /** The range of the machines that have missed a change of the keys. */
+    behind: v.string(),
+    /** The range of the new machines that did not answer. */
+    unseen: v.string(),
+  }),
+  { empty: { version: 1, digest: '', createdUntil: 0, behind: '', unseen: '' } },
+);

@@ -146,7 +146,24 @@ export class Routes {
   }
 
   /** Makes one attempt to log in with the cluster's key, unless the command has a login on the machine. */
-  readonly logIn = async (machine: Machine, options: SshConnectOptions): Promise<SshConnection> => {
+  readonly logIn = (machine: Machine, options: SshConnectOptions): Promise<SshConnection> =>
+    this.#logIn(machine, options).catch((error: unknown) => {
+      if (!isBeltError(error, 'ssh_auth') || options.forceLogin === true) throw error;
+      return this.#logInWithPreviousKey(machine, options, error);
+    });
+
+  /** A machine that was off during a rotation only accepts a previous key. */
+  async #logInWithPreviousKey(machine: Machine, options: SshConnectOptions, rejection: Error): Promise<SshConnection> {
+    const { previousSshKeys } = await import('./ssh-key.ts');
+    for (const privateKey of previousSshKeys(this.#ws.cluster().files)) {
+      const result = await this.#logIn(machine, { ...options, privateKey }).catch(failureIn);
+      if (!isBeltError(result)) return result;
+      if (result.code !== 'ssh_auth') throw result;
+    }
+    throw rejection;
+  }
+
+  async #logIn(machine: Machine, options: SshConnectOptions): Promise<SshConnection> {
     const { ssh } = this.#ws.ports;
     if (ssh !== undefined) return ssh.connect(options);
 
@@ -166,7 +183,7 @@ export class Routes {
     const cloudInit = runsUserData(machine.driver) ? cloudInitFile(this.#ws, await this.#ws.settings()) : undefined;
     if (cloudInit === undefined) return connect();
     return (await import('./rejected-logins.ts')).logInWithoutBan(machine, cloudInit, options, connect);
-  };
+  }
 
   /** The logins that precede a machine's own, and how the last of them dials it. */
   #sshPath(machine: Machine, { host: listed, port, user }: SshConnectOptions) {

@@ -17,3 +17,12 @@ export function readSshKey({ sshKey }: Pick<ClusterFiles, 'sshKey'>): SshPrivate
     });
   }
 }
+
+/** The keys that a rotation has not removed from every machine yet, the oldest first. */
+export function previousSshKeys({ sshKey }: Pick<ClusterFiles, 'sshKey'>): SshPrivateKey[] {
+  const file = `${sshKey}.old`;
+  if (!existsSync(file)) return [];
+  return readFileSync(file, 'utf8')
+    .split(/^(?=-----BEGIN )/m)
+    .map((text) => loadPrivateKey(text, file));
+}

@@ -120,7 +120,7 @@ describe('on a running swarm', () => {
       expect(observed, key).toBe(reach.kind);
       for (const output of outputs) expect(output.includes(`${key} ${ONLY_NEW}`), key).toBe(observed === 'new');
     }
-    expect(outputs[0]).toContain('A removed key still logs in');
+    expect(outputs[0]).toContain('add the SSH key SHA256:');
   });
 });
 

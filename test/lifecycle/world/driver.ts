@@ -48,6 +48,7 @@ export function create(world, driver, order, { name, region, privateIpv4 }) {
     changedAt: clock.now,
     hasAgent: false,
     hasInjectedKey: Boolean(order.userData),
+    sshKeys: order.sshPublicKeys?.map((line) => line.trim()),
     nodeId: null,
     dockerId: null,
     engine: newEngine(`engine-${uid}`),

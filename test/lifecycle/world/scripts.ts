@@ -7,6 +7,7 @@ import { ENGINE_ERRORS, restartEngine, startEngine } from './engine-states.ts';
 import { inspectHost, probeHost, readAuthority, readHostRules, writeHostRules } from './hosts.ts';
 import { forceNewCluster, leaveSwarm } from './membership.ts';
 import { ShellExit } from './shell-exit.ts';
+import { authorizeSshKey, editSshKeys } from './ssh-keys.ts';
 
 const SCRIPTS = {
   'adoption/inspect.sh': ({ world, machine }) => inspectHost(world, machine),
@@ -17,6 +18,7 @@ const SCRIPTS = {
   'adoption/authority.sh': ({ world, machine }) => readAuthority(world, machine),
   'adoption/authorize.sh': ({ machine, script }) => {
     machine.hasKey = /^action='?add/m.test(script);
+    authorizeSshKey(machine, script);
     return 'belt: removed';
   },
   'bootstrap/own-config.sh': () => '\n\n\n',
@@ -60,6 +62,7 @@ const SCRIPTS = {
     if (!hasRestoredState && world.managers.every((node) => !world.hostOf(node))) world.forgetSwarm();
     return '';
   },
+  'system/ssh-key.sh': editSshKeys,
   'system/running-tasks.sh': ({ machine }) =>
     machine.containers.flatMap(({ state, service }) => (state === 'running' ? `belt: task ${service}\n` : [])).join(''),
   'keeper/manage.sh': ({ world, machine, script, stdin }) =>

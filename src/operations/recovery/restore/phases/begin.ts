@@ -7,6 +7,7 @@ import { forget } from '../../../../state/machine-records.ts';
 import { writeRestoreFile } from '../../../../state/restore-file.ts';
 import { claimDestination } from '../../../../swarm/backups/ownership.ts';
 import type { Swarm } from '../../../../swarm/client/swarm.ts';
+import { noteKeyInUse } from '../../../../workspace/current-keys.ts';
 import { agentCache, withSwarm } from '../../../../workspace/swarm-session.ts';
 import { rememberLocation } from '../../../backup-store/destination.ts';
 import { writeRestoreMarker } from '../../../backup-store/restore-marker.ts';
@@ -49,6 +50,7 @@ export async function admitAndAsk(restore: Restore): Promise<void> {
 /** A full or read-only store must not prevent a recovery. A refused restore removes both records. */
 export async function recordStart({ ws, source: { full, record } }: Restore): Promise<void> {
   writeRestoreFile(ws.cluster().files, record);
+  noteKeyInUse(ws);
   if (full === null) return;
 
   // If the restore is abandoned, this folder must still find the backups of the missing data.
