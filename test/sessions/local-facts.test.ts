@@ -45,7 +45,17 @@ describe('facts', { timeout: 300_000 }, () => {
 
   test('a new swarm gets the facts, but no credential, preference or variable', async () => {
     await run(site, 'cluster update engine_config={"log-opts":{"splunk-token":"a-secret"}}');
-    const keys = ['cluster-file', 'driver', 'key-holders', 'limits', 'members_from', 'open', 'protected'];
+    const keys = [
+      'cluster-file',
+      'cluster-file-holders',
+      'driver',
+      'key-holders',
+      'limits',
+      'members_from',
+      'open',
+      'protected',
+      'unfinished-access',
+    ];
     expect(Object.keys(await storedFacts(site)).sort()).toEqual(keys);
     await run(site, 'cluster update engine_config=');
   });
