@@ -6,7 +6,7 @@ import { keyOf, readYaml, toData } from '../input/yaml.ts';
 import { RESERVED } from '../range/names.ts';
 import { closest } from '../input/closest.ts';
 import { innermost, complaint, configError, type ConfigProblem, strayIn } from './config-problem.ts';
-import type { DriverBlock } from './top-level-keys.ts';
+import { type DriverBlock, TOP_LEVEL } from './top-level-keys.ts';
 import { currentName } from './variables.ts';
 import { exceededLimit } from './size-limits.ts';
 import { isUnset, typedValue } from './typed-values.ts';
@@ -139,7 +139,8 @@ class KeyReader {
     const plain = toData(pair.value);
     const tooLarge = exceededLimit(key, plain);
     if (tooLarge !== null) return wrong(`${key}: ${tooLarge}`);
-    if (/\$\{?[A-Z_]+\}?/.test(JSON.stringify(plain, withoutText) ?? '')) return wrong(noVariables(block, key));
+    if (/\$\{?[A-Z_]+\}?/.test(JSON.stringify(plain, withoutText) ?? ''))
+      return wrong(noVariables(owner[0] ?? null, key));
     const typed = typedValue(schema, pair.value, key);
     const value = this.#file.withDefaults?.(key, typed) ?? typed;
     const entry = { block: owner[0] ?? null, key, value, place };
@@ -202,6 +203,8 @@ function withoutText(key: string, value: unknown): unknown {
 
 /** `${NAME}` in a file is no value: what stands in the environment is read from there. */
 function noVariables(block: string | null, key: string): string {
+  if (block === null && !Object.hasOwn(TOP_LEVEL, key)) return `${key}: variables are not expanded in this file`;
+
   const variable = `BELT_${block === null ? '' : `${block}_`}${key}`.toUpperCase();
   return `${key}: variables are not expanded in this file. Remove the key and set $${variable} instead.`;
 }

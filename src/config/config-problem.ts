@@ -2,7 +2,7 @@
 import type { BaseIssue } from 'valibot';
 
 import { BeltError, type Slip, cmd, type HintInput } from '../errors.ts';
-import { isSecretKey } from '../input/secrets.ts';
+import { isSecretKey, redact } from '../input/secrets.ts';
 
 export { isSecretKey };
 
@@ -32,7 +32,7 @@ export function configError(problems: readonly ConfigProblem[]): BeltError {
     lines.length === 1
       ? (lines[0] ?? '')
       : `Found ${lines.length} errors in the configuration:\n${shown.map((line) => `  ${line}`).join('\n')}`;
-  return new BeltError('config', text, {
+  return new BeltError('config', redact(text), {
     slip: problems.length === 1 ? problems[0]?.slip : undefined,
     hint: problems.map(({ place }) => wayOut(place)).find((hint) => hint !== null),
   });

@@ -18,6 +18,8 @@ export interface FileStore {
   within(folder: string): FileStore;
   /** The files in a folder, which need not exist. Unless `isRecursive`, subfolders are listed with a final slash. */
   list(folder: string, isRecursive?: boolean): Promise<StoredObject[]>;
+  /** The lowest name in a folder that matches, or null. Its cost in a bucket does not depend on the other files. */
+  first(folder: string, pattern: RegExp): Promise<string | null>;
   read(name: string, range?: ByteRange): AsyncIterable<Uint8Array>;
   put(name: string, body: Uint8Array, sha256?: string): Promise<void>;
   /** Writes the file unless it exists, and returns whether it did. */
@@ -52,6 +54,11 @@ export function bucketFiles(store: ObjectStore, prefix: string, location: string
     list: async (folder, isRecursive = false) => {
       const start = base + asPrefix(folder);
       return (await store.objects(start, isRecursive)).map((one) => ({ ...one, name: one.name.slice(start.length) }));
+    },
+    first: async (folder, pattern) => {
+      const start = base + asPrefix(folder);
+      const name = await store.first(start, (one) => pattern.test(one.slice(start.length)));
+      return name?.slice(start.length) ?? null;
     },
     read: (name, range) => getStream(store, base + name, range),
     put: (name, body, sha256) => store.put(base + name, body, sha256),
@@ -115,6 +122,12 @@ export function directoryFiles(location: string, signal: AbortSignal): FileStore
     location,
     within: (folder) => directoryFiles(path.join(location, folder), signal),
     list,
+    first: async (folder, pattern) => {
+      const names = await readdir(path.join(location, folder)).catch((error: NodeJS.ErrnoException) =>
+        error.code === 'ENOENT' ? [] : Promise.reject(failure('list', folder, error)),
+      );
+      return names.filter((name) => pattern.test(name)).sort()[0] ?? null;
+    },
     async *read(name, range) {
       try {
         yield* createReadStream(path.join(location, name), { ...range, signal, highWaterMark: 1 << 18 });

@@ -94,6 +94,10 @@ const HINTS: ReadonlyMap<string, string> = new Map([
   ['RequestTimeTooSkewed', 'Correct the clock of this computer or of the store.'],
 ]);
 
+/** The reasons of errors. */
+export const NO_BUCKET = 'no_bucket';
+export const NOT_IMPLEMENTED = 'not_implemented';
+
 export function responseError(url: string, method: string, reply: HttpReply): BeltError {
   const { status } = reply;
   const code = xmlValue(bodyTail(reply), 'Code');
@@ -122,6 +126,8 @@ export function responseError(url: string, method: string, reply: HttpReply): Be
     retryable: status >= 500 || status === 429,
     ...(hint !== undefined && { hint }),
     ...(status === 404 && code !== 'NoSuchBucket' ? { reason: 'not_found' } : {}),
-    ...((status === 412 || code === 'ConditionalRequestConflict') && { reason: 'exists' }),
+    ...(code === 'NoSuchBucket' && { reason: NO_BUCKET }),
+    ...(status === 412 && { reason: 'exists' }),
+    ...(status === 501 && { reason: NOT_IMPLEMENTED }),
   });
 }

@@ -36,7 +36,8 @@ export interface BucketLocation {
 /** How long to retry failed requests, in ms. If a store has never responded, its address is probably wrong. */
 const STORE_RETRY_MS = { known: 600_000, unknown: 4_000 } as const;
 /** Error codes that S3 sends with status 200 or 4xx, although a retry may succeed. */
-const TRANSIENT = /<Code>(RequestTimeout|InternalError|SlowDown|ServiceUnavailable|OperationAborted|IncompleteBody)</;
+const TRANSIENT =
+  /<Code>(RequestTimeout|InternalError|SlowDown|ServiceUnavailable|OperationAborted|IncompleteBody|ConditionalRequestConflict)</;
 /** The maximum response size in bytes. It fits a 300 MB backup with a margin. */
 export const BACKUP_BYTES_MAX = 450 * 1024 * 1024;
 /** The maximum number of list pages, with a thousand names each. */
@@ -133,15 +134,16 @@ export class ObjectStore {
     await this.send({ method: 'PUT', name, body, sha256 });
   }
 
-  /** Writes the object unless it exists, and returns whether it did. */
+  /** Writes the object unless it exists, and returns whether it has this content now. */
   async create(name: string, body: Uint8Array): Promise<boolean> {
     try {
       await this.send({ method: 'PUT', name, body, headers: { 'if-none-match': '*' } });
       return true;
     } catch (error) {
-      if (isBeltError(error) && error.reason === 'exists') return false;
-      throw error;
+      if (!isBeltError(error) || error.reason !== 'exists') throw error;
     }
+    // The first attempt may have succeeded without a reply, so that its retry found the object.
+    return Buffer.compare(await this.get(name), body) === 0;
   }
 
   async get(name: string): Promise<Uint8Array> {
@@ -179,6 +181,17 @@ export class ObjectStore {
     throw new BeltError('failed', `The list of s3://${this.#location.bucket}/${prefix} does not end`, {
       hint: 'The store truncates its listings and does not continue them. belt never uses an incomplete listing.',
     });
+  }
+
+  /** The first name under `prefix` that `isWanted`, or null. It only lists the others if the very first is not. */
+  async first(prefix: string, isWanted: (name: string) => boolean): Promise<string | null> {
+    const { objects, next } = parseListing(await this.#listPage({ 'list-type': '2', 'max-keys': '1', prefix }));
+    const [name] = objects
+      .map((one) => one.name)
+      .filter(isWanted)
+      .sort();
+    if (name !== undefined || next === null) return name ?? null;
+    return (await this.list(prefix)).find(isWanted) ?? null;
   }
 
   /** Throws unless the reply is a listing, because anything else would look like an empty bucket. */

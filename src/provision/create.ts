@@ -18,7 +18,7 @@ import { compressNames } from '../range/compress.ts';
 import { nameProblem } from '../range/names.ts';
 import type { Created, Driver, NamedMachines } from './driver.ts';
 import { type Lister, sweep } from './fleet.ts';
-import { type Outage, isDown, type Sweep } from '../planning/machines/fleet.ts';
+import { type Outage, isDown, type MachineFleet, mergeFleet, type Sweep } from '../planning/machines/fleet.ts';
 import { forget, record } from '../state/machine-records.ts';
 import { NothingOrdered } from './nothing-ordered.ts';
 import { lookupOf } from './few-machines.ts';
@@ -35,7 +35,7 @@ export interface CreateDeps {
   /** Told of other clouds and regions that do not answer: what is remembered of them is taken to be there. */
   readonly onDown?: (down: Outage) => void;
   /** Is called before the listed machines are recorded, which may replace this folder's. It may throw. */
-  readonly onListed?: () => void;
+  readonly onListed?: (fleet: MachineFleet) => void | Promise<void>;
   readonly newId: () => string;
   readonly now: () => number;
   readonly signal: AbortSignal;
@@ -48,7 +48,7 @@ export async function prepareCreate(ask: CreateAsk, deps: CreateDeps): Promise<C
   const { store } = deps;
   const named = lookupFor(ask, store.state);
   const sweeps = await lookAtAll(ask, deps, named);
-  deps.onListed?.();
+  await deps.onListed?.(fleetOf(store.state, sweeps, named));
   const down = sweeps.flatMap((one) => one.down);
   refuseUnanswered(ask, store.state, down);
   for (const one of down) deps.onDown?.(one);
@@ -78,6 +78,15 @@ export async function prepareCreate(ask: CreateAsk, deps: CreateDeps): Promise<C
     clearOrders(state, { found, unsettled }, resumed, deps.now());
   });
   return plan;
+}
+
+function fleetOf(
+  state: Readonly<ClusterState>,
+  sweeps: readonly Sweep[],
+  named: NamedMachines | undefined,
+): MachineFleet {
+  const records = Object.entries(state.machines).filter(([name]) => named?.names.includes(name) ?? true);
+  return mergeFleet({ ...state, machines: Object.fromEntries(records) }, sweeps);
 }
 
 /** What an interrupted command has left can only be settled with the whole list. */

@@ -40,6 +40,8 @@ export const STORE_HEADER = {
   removal: v.nullable(Removal),
   issued: v.optional(v.array(IssuedCertificate), []),
   unlisted: v.optional(v.array(UnlistedReader), []),
+  /** The former stores that do not say yet that the cluster has left them. */
+  unclosed: v.optional(v.array(v.string()), []),
 } as const;
 
 /** The readers of a store whose list of certificates is not available. */

@@ -87,7 +87,7 @@ function readCluster(home: Home, name: string): ClusterState {
   if (!existsSync(state) && wasRemoved(home, `cluster/${name}`))
     throw new BeltError('unknown_cluster', `Cluster '${name}' was removed from ${home.folder}`, {
       hint: {
-        commands: [cmd`belt cluster ls`, cmd`belt use <cluster>`, cmd`belt cluster new ${name}`],
+        commands: [cmd`belt cluster ls`, cmd`belt cluster new ${name}`],
         verbatim: true,
       },
     });

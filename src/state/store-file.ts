@@ -13,10 +13,23 @@ const StoreFile = v.object({
   /** An `s3://` URL or an absolute path. */
   to: v.string(),
   ...STORE_HEADER,
-  /** The digests of the folder's content when it last agreed with the store. */
-  synced: v.object({ keys: v.string(), location: v.string(), managers: v.string() }),
+  /** The SHA-256 of that revision, the newest that the folder has seen. belt 0.9 kept none. */
+  hash: v.optional(v.nullable(v.string()), null),
+  /** False if the folder has appended that revision to others that it has not applied. */
+  isMerged: v.optional(v.boolean(), true),
+  /** The digests of the folder's content when it last agreed with the store. Null if that is unknown. */
+  synced: v.object({
+    keys: v.string(),
+    location: v.string(),
+    managers: v.nullable(v.string()),
+    restore: v.optional(v.nullable(v.string()), null),
+  }),
 });
 export type StoreFile = v.InferOutput<typeof StoreFile>;
+
+function migrated(file: StoreFile): StoreFile {
+  return { ...file, unlisted: unlistedAmong(file.members), synced: { ...file.synced, managers: null } };
+}
 
 /** Null for a folder without a store. Throws `state_damaged` and `state_newer`. */
 export function readStoreFile({ storeCache: file }: ClusterFiles): StoreFile | null {
@@ -25,10 +38,7 @@ export function readStoreFile({ storeCache: file }: ClusterFiles): StoreFile | n
   const text = readFileSync(file, 'utf8');
   refuseNewerJson(text, 2, file);
   const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), StoreFile), text);
-  if (parsed.success) {
-    const { output } = parsed;
-    return output.version === 1 ? { ...output, unlisted: unlistedAmong(output.members) } : output;
-  }
+  if (parsed.success) return parsed.output.version === 1 ? migrated(parsed.output) : parsed.output;
   throw new BeltError('state_damaged', `${file} is corrupt`, {
     hint: { commands: [cmd`rm ${file}`], text: 'The next command reads the store again.' },
   });

@@ -41,6 +41,7 @@ export class CommandJournal implements ProposalJournal {
     if (steps.length === 0) return;
     if (this.#steps.length > 0) return this.#amend(steps);
     this.#steps = steps;
+    this.#ws.unsaved.hasChangedCluster = true;
 
     const runs = await loadRuns();
     const ws = this.#ws;

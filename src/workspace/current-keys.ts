@@ -13,7 +13,6 @@ import { hasStore } from './write-keys.ts';
 
 /** The ID of the withdrawal of the cluster's SSH keys. */
 export const SSH_KEYS = 'ssh-keys';
-export const RETIRED_FACT: string = `retired-${SSH_KEYS}`;
 
 /** `blob` is a public key in base64. */
 export const sshKeyId = (blob: string): string => hash('sha256', blob).slice(0, 16);

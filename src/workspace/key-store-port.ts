@@ -1,5 +1,6 @@
 /** What lower layers require of a cluster's store. `operations/run/with-kinds.ts` supplies it. */
 import type { ConfigFile } from '../config/config-file.ts';
+import type { LeaseOptions } from '../swarm/records/lease.ts';
 
 /** The new content of each key file, by its path. Null removes the file. */
 export type KeyChanges = Readonly<Record<string, string | null>>;
@@ -10,6 +11,12 @@ export interface FileInFolder {
   readonly folder: string;
 }
 
+export interface StoreLease {
+  /** Aborts when the lease can no longer be renewed. */
+  readonly lost: AbortSignal;
+  release(): Promise<void>;
+}
+
 /** The parameters are the two types of workspace.ts, which imports this file. */
 export interface KeyStore<Workspace, WorkspaceView> {
   /** Fills or updates the cluster's folder from the store that the file names, or else from the folder's own. */
@@ -18,7 +25,11 @@ export interface KeyStore<Workspace, WorkspaceView> {
   saveKeys(ws: WorkspaceView, changes: KeyChanges): Promise<void>;
   /** Uploads the managers, the generation and the revocations if they have changed. Returns why that failed. */
   uploadLocation(ws: WorkspaceView): Promise<unknown>;
-  /** Marks the cluster as removed. */
+  /** Null for a folder that cannot write a store. Throws `locked` if another member keeps the lease. */
+  leaseFromStore(ws: WorkspaceView, options: Omit<LeaseOptions, 'reconnect'>): Promise<StoreLease | null>;
+  /** Updates the folder with what the lease's last holder has stored. */
+  catchUp(ws: Workspace): Promise<void>;
+  /** Marks the cluster as removed. Throws `partly`. */
   closeStore(ws: WorkspaceView): Promise<void>;
 }
 

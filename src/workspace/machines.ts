@@ -54,17 +54,19 @@ async function findNamed(
   ws: WorkspaceView,
   cluster: ClusterView,
   names: readonly string[],
-): Promise<Record<'listed' | 'unlisted', readonly MachineRecord[]>> {
+): Promise<Record<'listed' | 'unlisted', readonly MachineRecord[]> & { readonly fleet?: MachineFleet }> {
   const known = names.flatMap((name) => cluster.state.machines[name] ?? []);
   // Hosts that the user lists have no duplicates, and checking them would wait for the slowest one.
   if (known.length === names.length && known.every(({ driver }) => usesOwnServers(driver)))
     return { listed: known, unlisted: [] };
 
-  const { machines, doubles } = await currentFleet(ws, cluster, names);
+  const fleet = await currentFleet(ws, cluster, names);
+  const { machines, doubles } = fleet;
   const requested = new Set(names);
   const listed = [...machines, ...doubles].filter(({ name }) => requested.has(name));
   const keys = new Set(listed.map(machineKey));
   return {
+    fleet,
     listed: listed.map((one) => ({ ...one, tags: { ...one.tags } })),
     unlisted: known.filter((one) => !keys.has(machineKey(one))),
   };
@@ -76,7 +78,16 @@ export async function machinesToDestroy(
   cluster: ClusterView,
   names: readonly string[],
 ): Promise<readonly MachineRecord[]> {
-  const { listed, unlisted } = await findNamed(ws, cluster, names);
+  const { listed, unlisted, fleet } = await findNamed(ws, cluster, names);
+  if (fleet !== undefined && fleet.missing.length > 0) {
+    const { refuseOtherAccount } = await import('./other-account.ts');
+    await refuseOtherAccount(
+      ws,
+      fleet,
+      listed.map(({ driver }) => driver),
+    );
+  }
+
   const shared = [...Map.groupBy(listed, ({ name }) => name)].filter(([, same]) => same.length > 1);
   if (shared.length === 0) return [...listed, ...unlisted];
 

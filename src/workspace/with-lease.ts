@@ -1,15 +1,18 @@
-/** Runs a change under the cluster's lease, which excludes all other operators on any computer. */
+/**
+ * Runs a change under the cluster's lease, which excludes all other operators on any computer. The managers grant it.
+ * While they cannot, the cluster's store does: before the first swarm, without quorum, and until the end of a removal.
+ */
 import { hash } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
 
-import { isBeltError } from '../errors.ts';
+import { failureIn, isBeltError } from '../errors.ts';
 import { userFolder } from '../files/user-folders.ts';
 import { requireOwnFolder } from '../files/own-folder.ts';
 import { clusterExists, type ClusterFiles, clusterFiles } from '../state/cluster.ts';
 import { takeLock } from '../state/lock.ts';
-import { type Lease, acquireLease } from '../swarm/records/lease.ts';
+import { type Lease, type LeaseOptions as Request, acquireLease } from '../swarm/records/lease.ts';
 import type { Swarm } from '../swarm/client/swarm.ts';
 import { ownCertificate } from './cluster-credentials.ts';
 import { changeSharer } from './shared-state.ts';
@@ -17,6 +20,7 @@ import { agentCache, hasSwarm, withSwarm } from './swarm-session.ts';
 import type { Workspace, WorkspaceView } from './workspace.ts';
 import { refreshInventory } from './inventory/refresh.ts';
 import type { InventoryNeed } from './inventory/needs.ts';
+import { hasStore } from './write-keys.ts';
 import { isFew } from '../provision/few-machines.ts';
 
 /** How long a command for a stack waits for the lease, which another deployment may have, ms. */
@@ -34,6 +38,8 @@ export interface LeaseOptions {
   readonly allowWithoutQuorum?: boolean;
   /** Share the new machines afterwards, even if the operation ran without the lease. */
   readonly restoresQuorum?: boolean;
+  /** Also take the store's lease, because the operation removes the managers. */
+  readonly outlastsManagers?: boolean;
   /** Is called as soon as the lease is held, so that the operation's reads can travel with those of the inventory. */
   readonly onAcquired?: ((ws: Workspace) => Promise<void>) | undefined;
 }
@@ -45,16 +51,23 @@ export interface LeaseOptions {
 export async function withLease<T>(
   ws: Workspace,
   action: (ws: Workspace) => Promise<T>,
-  { waitMs = WAIT_MS, allowWithoutQuorum = false, restoresQuorum = false, onAcquired }: LeaseOptions = {},
+  options: LeaseOptions = {},
 ): Promise<T> {
+  const { waitMs = WAIT_MS, allowWithoutQuorum = false, restoresQuorum = false, onAcquired } = options;
   if (ws.choice.leased === true || ws.choice.dryRun === true || !clusterExists(ws.home, ws.clusterName))
     return action(ws);
+  ws.unsaved.hasChangedCluster = true;
   // A deploy token has no machine records to learn or share.
   const isToken = ws.choice.grant !== undefined;
   const { files } = ws.cluster();
   if (!allowWithoutQuorum && agentCache(files).managers.length === 0) await refreshInventory(ws);
   const isFormed = allowWithoutQuorum ? agentCache(files).managers.length > 0 : await hasSwarm(ws, { isFresh: true });
-  if (!isFormed) return withLocalLock(ws, action, { waitMs, allowWithoutQuorum });
+  if (!isFormed)
+    return withLocalLock(ws, action, {
+      waitMs,
+      allowWithoutQuorum,
+      outlastsManagers: options.outlastsManagers === true,
+    });
   using graceful = withGracePeriod(ws);
   return await withSwarm(graceful.ws, ws.cluster(), async (swarm) => {
     const lease = await acquire(ws, graceful.ws, swarm, waitMs).catch((error: unknown) => {
@@ -63,9 +76,7 @@ export async function withLease<T>(
       return null;
     });
     if (lease === null)
-      return restoresQuorum
-        ? runAndShare(leasedWorkspace(ws, ws.signal), null, action)
-        : action(leasedWorkspace(ws, ws.signal));
+      return withStoreLease(ws, options, (held) => (restoresQuorum ? runAndShare(held, null, action) : action(held)));
     const held = leasedWorkspace(ws, allowWithoutQuorum ? ws.signal : AbortSignal.any([ws.signal, lease.lost]));
     try {
       // Another operator may have changed the managers until now.
@@ -73,7 +84,8 @@ export async function withLease<T>(
       await onAcquired?.(held);
       if (isToken) return await action(held);
       await refreshInventory(held, inventoryAfter(ws, lease), { swarm });
-      return await runAndShare(held, swarm, action);
+      const run = (leased: Workspace): Promise<T> => runAndShare(leased, swarm, action);
+      return await (options.outlastsManagers ? withStoreLease(held, options, run) : run(held));
     } finally {
       await lease.release();
     }
@@ -126,43 +138,86 @@ function withGracePeriod(ws: Workspace): Disposable & { readonly ws: Workspace }
   };
 }
 
-function acquire(ws: Workspace, graceful: Workspace, swarm: Swarm, waitMs: number): Promise<Lease> {
-  return acquireLease(swarm, {
+function requestOf(ws: Workspace, waitMs: number): Omit<Request, 'reconnect'> {
+  return {
     who: operatorOf(ws.cluster().files),
     folder: folderId(ws),
     command: ws.command,
     timeoutMs: waitMs,
     signal: ws.signal,
     now: ws.ports.now,
-    reconnect: (call) => withSwarm(graceful, ws.cluster(), call),
     onWait: (message) => ws.tell('another_operator', message),
+  };
+}
+
+function acquire(ws: Workspace, graceful: Workspace, swarm: Swarm, waitMs: number): Promise<Lease> {
+  return acquireLease(swarm, {
+    ...requestOf(ws, waitMs),
+    reconnect: (call) => withSwarm(graceful, ws.cluster(), call),
   });
+}
+
+/** Runs `action` under the store's lease, if the folder has a store. An operation for an outage also runs if that is down. */
+async function withStoreLease<T>(
+  ws: Workspace,
+  { waitMs = WAIT_MS, allowWithoutQuorum = false }: LeaseOptions,
+  action: (ws: Workspace) => Promise<T>,
+): Promise<T> {
+  const store = hasStore(ws) ? await ws.ports.keyStore?.() : undefined;
+  if (store === undefined) return action(leasedWorkspace(ws, ws.signal));
+
+  using graceful = withGracePeriod(ws);
+  const lease = await store.leaseFromStore(graceful.ws, requestOf(ws, waitMs)).catch((error: unknown) => {
+    const { code, message } = failureIn(error);
+    if (!allowWithoutQuorum || ['locked', 'refused', 'interrupted'].includes(code)) throw error;
+    ws.tell('store_problem', `The store has granted no lease, so nothing keeps another member out: ${message}`);
+    return null;
+  });
+  if (lease === null) return await action(leasedWorkspace(ws, ws.signal));
+
+  try {
+    if (allowWithoutQuorum) return await action(leasedWorkspace(ws, ws.signal));
+
+    await store.catchUp(ws);
+    return await action(leasedWorkspace(ws, AbortSignal.any([ws.signal, lease.lost])));
+  } finally {
+    // The next holder must find this one's managers. The end of the command reports a failure.
+    if (hasStore(ws) && !ws.signal.aborted) await store.uploadLocation(ws).catch(failureIn);
+    await lease.release();
+  }
 }
 
 /** The operator's name as the journal shows it. */
 const operatorOf = (files: ClusterFiles): string =>
   existsSync(files.operatorCertificate) ? ownCertificate(files).name : 'somebody';
 
-/** Takes a lock for this user on this computer, because there is no swarm yet that could grant a lease. */
+/** Null without a place for it. */
+function lockOnThisComputer(ws: Workspace): { release(): void } | null {
+  const { env, now } = ws.ports;
+  const home = userFolder('state', env);
+  if (home === null) return null;
+
+  const folder = path.join(home, 'forming');
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  requireOwnFolder(folder);
+  return takeLock(path.join(folder, ws.cluster().state.cluster.id), ws.command, now());
+}
+
+/** There is no swarm yet that could grant a lease. Takes a lock for this user on this computer, and the store's lease. */
 async function withLocalLock<T>(
   ws: Workspace,
   action: (ws: Workspace) => Promise<T>,
   options: LeaseOptions,
 ): Promise<T> {
-  const { env, now } = ws.ports;
-  const home = userFolder('state', env);
-  const held = leasedWorkspace(ws, ws.signal);
-  if (home === null) return action(held);
-  const folder = path.join(home, 'forming');
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  requireOwnFolder(folder);
-  const lock = takeLock(path.join(folder, ws.cluster().state.cluster.id), ws.command, now());
-  try {
+  const lock = lockOnThisComputer(ws);
+  if (lock === null && !hasStore(ws)) return action(leasedWorkspace(ws, ws.signal));
+
+  const runUnlessFormed = async (held: Workspace): Promise<{ readonly result: T } | null> => {
     // Another command may have formed the swarm meanwhile. Its managers then grant the lease.
     if (options.allowWithoutQuorum !== true) await refreshInventory(ws);
-    if (agentCache(ws.cluster().files).managers.length === 0) return await runAndShare(held, null, action);
-  } finally {
-    lock.release();
-  }
-  return withLease(ws, action, options);
+    if (agentCache(ws.cluster().files).managers.length > 0) return null;
+    return { result: await runAndShare(held, null, action) };
+  };
+  const outcome = await withStoreLease(ws, options, runUnlessFormed).finally(() => lock?.release());
+  return outcome === null ? withLease(ws, action, options) : outcome.result;
 }

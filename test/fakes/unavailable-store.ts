@@ -1,12 +1,12 @@
 /** A proxy for an object store that returns 503 during a simulated outage and forwards requests otherwise. */
-import { createServer, request } from 'node:http';
+import { createServer, type IncomingMessage, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
 export interface UnavailableStore {
   readonly url: string;
   isDown: boolean;
   /** Is called when the store has answered, before the client gets the answer. */
-  onAnswer?: ((method: string, path: string) => unknown) | undefined;
+  onAnswer?: ((method: string, path: string, answer: IncomingMessage) => unknown) | undefined;
   close(): void;
 }
 
@@ -18,7 +18,7 @@ export async function startStoreProxy(url: string): Promise<UnavailableStore> {
     }
     const { method, headers } = incoming;
     const forwarded = request(`${url}${incoming.url}`, { method, headers }, async (upstream) => {
-      await store.onAnswer?.(method ?? '', incoming.url ?? '');
+      await store.onAnswer?.(method ?? '', incoming.url ?? '', upstream);
       response.writeHead(upstream.statusCode ?? 502, upstream.headers);
       upstream.pipe(response);
     });

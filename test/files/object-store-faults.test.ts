@@ -4,8 +4,10 @@ import { createServer } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 
+import { bucketFiles } from '../../src/files/file-store.ts';
 import { ObjectStore } from '../../src/files/object-store.ts';
 import { abortUploads, getStream, putStream } from '../../src/files/object-streams.ts';
+import { StoreClient } from '../../src/operations/store/store-client.ts';
 
 const LARGE = Buffer.alloc(8 * 1024 * 1024 + 1);
 const error = (status, code, message = '') => [
@@ -129,4 +131,29 @@ test('deleting a missing object succeeds, unless the bucket is missing', async (
   const { store } = await storeWith(() => error(404, codes.shift()));
   await store.remove('a');
   await expect(store.remove('a')).rejects.toThrow('NoSuchBucket');
+});
+
+test.each([
+  ['its own bytes', 'mine', true],
+  ["another writer's", 'theirs', false],
+])('a conditional write whose reply was lost finds %s', async (_what, stored, isCreated) => {
+  const puts = [error(500, 'InternalError'), error(412, 'PreconditionFailed')];
+  const { store } = await storeWith((request) => (request === 'PUT' ? puts.shift() : [200, stored]));
+  expect(await store.create('name', Buffer.from('mine'))).toBe(isCreated);
+});
+
+test('a conditional write is retried after a conflict with a concurrent one', async () => {
+  const replies = [error(409, 'ConditionalRequestConflict')];
+  const { store, seen } = await storeWith(() => replies.shift());
+  expect(await store.create('name', Buffer.from('mine'))).toBe(true);
+  expect(seen).toEqual(['PUT', 'PUT']);
+});
+
+test('a service that rejects conditional writes cannot hold a store', async () => {
+  const { store } = await storeWith(() => error(501, 'NotImplemented', 'A header is not implemented'));
+  const client = new StoreClient(bucketFiles(store, '', 's3://safe'), 'shop');
+  await expect(client.requireExclusiveWrites()).rejects.toMatchObject({
+    code: 'refused',
+    message: expect.stringContaining('If-None-Match'),
+  });
 });

@@ -10,9 +10,9 @@ const KEYS = {
 };
 
 /** The keys of a cluster file. `roles` maps operators to `operator` or `reader`. */
-export function storeKeys(roles) {
+export function storeKeys({ members: roles, store = 's3://backups/team' }) {
   if (roles === undefined) return '';
 
   const members = Object.entries(roles).map(([name, role]) => [name, { key: KEYS[name], role }]);
-  return `\nstore: s3://backups/team\nmembers: ${JSON.stringify(Object.fromEntries(members))}\n`;
+  return `\nstore: ${store}\nmembers: ${JSON.stringify(Object.fromEntries(members))}\n`;
 }

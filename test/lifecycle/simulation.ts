@@ -51,6 +51,7 @@ import { NODE_EVENTS } from './node-kills.ts';
 import { checkAdmitted } from './whole-nodes.ts';
 import { PARTITION_EVENTS } from './partitions.ts';
 import { FORMER } from './world/partition.ts';
+import { checkStore, TEAM_EVENTS } from './team.ts';
 import { identityOf, storeKeys } from './members.ts';
 
 const OPERATORS = ['alice', 'bob'];
@@ -90,6 +91,7 @@ const EVENTS = {
   ...SERVER_EVENTS,
   ...TAKEOVER_EVENTS,
   ...INVITATION_EVENTS,
+  ...TEAM_EVENTS,
   write: ({ ledger }, { truncates }, process) => ledger.write({ isAlone: process === undefined, truncates }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),
   edit: ({ edits }, { service, set }) => {
@@ -171,7 +173,7 @@ class Simulation {
     const onCloud = this.cluster.managers === 'providers' ? providersFile : clusterFile;
     const content = this.cluster.driver === 'generic' ? serversFile(this.cluster) : onCloud(this.cluster);
     for (const operator of OPERATORS)
-      writeFile(`${ROOT}/${operator}/shop/belt.cluster.yml`, content + storeKeys(this.cluster.members));
+      writeFile(`${ROOT}/${operator}/shop/belt.cluster.yml`, content + storeKeys(this.cluster));
   }
 
   /** Replaces the placeholders. Returns undefined if one of them stands for nothing now. */
@@ -406,6 +408,7 @@ class Simulation {
     if (untrue) ledger.fail('untrue', `belt ${name} exited with 0, but ${untrue}`);
     checkTarget(world, process, exit);
     await Promise.all(concurrent);
+    if (exit === 0 && !interrupted) await checkStore(this, process);
     if (exit === 0 && !interrupted && concurrent.length === 0) await checkAdmitted(this, process, nodesBefore);
   }
 }

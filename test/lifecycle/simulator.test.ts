@@ -65,6 +65,12 @@ describe('the lifecycle simulator', () => {
     expect(summary.commands.keep[5]).toBeGreaterThan(0);
   });
 
+  test('a new checkout sees what the last command saw, whatever happens to the store', async () => {
+    const summary = await launch('--team', '--seeds', '4', '--steps', '6');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.commands.recover[0]).toBeGreaterThan(8);
+  });
+
   test('a killed recover, join or apply ends with whole nodes after its rerun', async () => {
     expect(reportsOf(await launch('--admissions', '5', '--failures', '10'))).toBe('');
   });

@@ -17,7 +17,8 @@ async function killAt(write, command) {
   let seen = 0;
   const onSpawn = (child) => {
     team.proxy.onAnswer = (method, url) => {
-      if (method === 'PUT' && /belt-store\/shop\/\d+\.json/.test(url) && ++seen === write) child.kill('SIGKILL');
+      if (method === 'PUT' && /belt-store\/shop\/revisions\/\d+\.json/.test(url) && ++seen === write)
+        child.kill('SIGKILL');
     };
   };
   const { code, stderr } = await team.checkout('ci').belt(command, { onSpawn });

@@ -8,7 +8,9 @@ import { startTeam } from './team.ts';
 let team;
 let owner;
 let revisions;
-const newest = () => path.join(revisions, readdirSync(revisions).sort().at(-1));
+const numbered = () =>
+  readdirSync(path.join(revisions, 'revisions')).map((name) => path.join(revisions, 'revisions', name));
+const newest = () => numbered().sort()[0];
 const SLOW = { timeout: 180_000 };
 
 beforeAll(async () => {
@@ -19,6 +21,13 @@ beforeAll(async () => {
   await owner.done('apply --yes');
 }, 180_000);
 afterAll(() => team?.close(), 60_000);
+
+/** A new checkout that may write to the cluster's backup directory, which records the keys that are retired. */
+async function trusting(who) {
+  const checkout = team.checkout(who);
+  await checkout.done('cluster config --trust --yes');
+  return checkout;
+}
 
 test('without a store, an export hears of a missing or retired key, and creates no machine', SLOW, async () => {
   const colleague = team.checkout('bob');
@@ -67,15 +76,16 @@ test('a running cluster gets a store, and a folder without the file then changes
 });
 
 test('two members who write at once lose nothing', SLOW, async () => {
+  const [ci, bob, admin] = await Promise.all(['ci', 'bob', 'admin'].map(trusting));
   const results = await Promise.all([
-    team.checkout('ci').belt('ssh-key rotate --yes'),
-    team.checkout('bob').belt('cluster update protected=true'),
-    team.checkout('admin').belt('certs rotate --yes'),
+    ci.belt('ssh-key rotate --yes'),
+    bob.belt('cluster update protected=true'),
+    admin.belt('certs rotate --yes'),
   ]);
   for (const [at, command] of ['ssh-key rotate --yes', 'cluster update protected=true', 'certs rotate --yes'].entries())
-    if (results[at].code !== 0) await team.job('ci', command);
+    if (results[at].code !== 0) await ci.done(command);
 
-  const fresh = team.checkout('bob');
+  const fresh = await trusting('bob');
   await fresh.done('exec mg0,node1 -- true');
   await fresh.done('swarm nodes');
   expect(JSON.parse(readFileSync(path.join(fresh.keys, 'facts.json'), 'utf8')).facts.protected.value).toBe(true);
@@ -87,7 +97,9 @@ test('without its store, a folder keeps working and changes no key', SLOW, async
   const key = readFileSync(path.join(owner.keys, 'ssh_key'), 'utf8');
   renameSync(team.file.store, `${team.file.store}-away`);
   try {
-    expect((await owner.done('certs revoke eve')).stderr).toContain("belt uses this folder's copy");
+    expect((await owner.done('swarm nodes')).stderr).toContain("belt uses this folder's copy");
+    const revoked = await owner.belt('certs revoke eve');
+    expect(revoked).toMatchObject({ code: 3, stderr: expect.stringContaining('the store has not learned') });
     for (const command of ['ssh-key rotate --yes', 'certs rotate --yes'])
       expect((await owner.belt(command)).code).toBe(5);
     expect((await team.checkout('ci').belt('apply --yes')).stderr).toContain('does not exist');
@@ -135,9 +147,9 @@ test('a bundle from someone who only has the bucket is refused', SLOW, async () 
 });
 
 test('a store that was rolled back changes nothing, and a current folder repairs it', SLOW, async () => {
-  const kept = readdirSync(revisions);
+  const kept = numbered();
   await owner.done('ssh-key rotate --yes');
-  for (const file of readdirSync(revisions)) if (!kept.includes(file)) rmSync(path.join(revisions, file));
+  for (const file of numbered()) if (!kept.includes(file)) rmSync(file);
 
   expect((await team.checkout('ci').belt('create 512mb node7')).stderr).toContain('rolled back');
   expect(await team.list()).toHaveLength(2);
@@ -174,7 +186,7 @@ test('the only member who has used the store can be removed by one who never has
 
   team.file.members = { carol: team.people.review.key };
   expect((await team.checkout('admin').belt('apply --yes')).stderr).toContain('stays in members');
-  await team.job('review', 'apply --yes');
+  await (await trusting('review')).done('apply --yes');
   expect((await owner.belt('swarm nodes')).code).not.toBe(0);
   await team.job('review', 'swarm nodes');
 });

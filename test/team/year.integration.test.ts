@@ -112,7 +112,7 @@ step('no key that a former member has copied opens the cluster or a newer backup
   team.file.members.bob = undefined;
   const { stdout, stderr } = await team.job('ci', 'apply --yes');
   expect(stdout).toContain('remove member bob');
-  expect(stderr).toContain('The backups from before now');
+  expect(stderr).toContain('Earlier backups and stored logs stay readable');
   await team.job('ci', 'backup create');
   const [newer, ...rest] = await json('admin', 'backup ls');
   expect(rest.map(({ id }) => id)).toContain(older.id);

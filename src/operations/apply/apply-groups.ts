@@ -61,6 +61,7 @@ import type { RoundOptions } from '../groups/run-round.ts';
 import { requireExpected } from './plan-digest.ts';
 import { refuseSettings } from './refuse-settings.ts';
 import { requireKeys } from './require-keys.ts';
+import { spansProviders } from '../../workspace/provider-outage.ts';
 import { isSameValue } from '../../planning/facts/fact.ts';
 
 /** What `apply` reads between taking the lease and its first round. */
@@ -107,6 +108,14 @@ function resumeGroups({ ws, groupState }: GroupContext, { resumes = [] }: ApplyO
   groupState.update(resumed(groupState.current, resumes, groupState.now(ws.ports)));
 }
 
+/** With several providers, the plan leaves one that lists nothing alone, and continues with the others. */
+async function refuseWrongAccount(ws: Workspace, { fleet }: Observation): Promise<void> {
+  if (fleet === undefined || fleet.missing.length === 0 || spansProviders(ws)) return;
+
+  const unlisted = new Set(fleet.missing.map(({ driver }) => driver));
+  await (await import('../../workspace/other-account.ts')).refuseOtherAccount(ws, fleet, unlisted);
+}
+
 /** Observes, plans and shows the plan. Unless it is a dry run, throws if the plan must not be applied. */
 async function planApply(
   ws: Workspace,
@@ -119,6 +128,7 @@ async function planApply(
   if (observation.observed.voters.length === 0) await refuseNewSwarm(ctx.ws);
   else await withSwarm(ctx.ws, ctx.ws.cluster(), (swarm) => refuseDuringRestore(ctx.ws, swarm));
 
+  await refuseWrongAccount(ctx.ws, observation);
   const kinds = await planKinds(ctx, observation.observed);
   const own = await planObserved(ctx, observation, request.force, kinds);
   const plan = request.extend?.(own) ?? own;

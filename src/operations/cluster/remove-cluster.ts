@@ -43,6 +43,7 @@ import { beforeRemoval, readLastingKeys } from '../declaration/kind-hooks.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import { preparedAmong } from '../../provision/prepared-images.ts';
 import { deleteSnapshot, destroyMachine } from '../../planning/steps/grants.ts';
+import { refuseOtherAccount } from '../../workspace/other-account.ts';
 import { hasStore } from '../../workspace/write-keys.ts';
 
 export interface RemoveClusterOptions extends DissolveChoice {
@@ -77,7 +78,10 @@ interface ClusterResources {
  */
 export async function removeCluster(ws: Workspace, options: RemoveClusterOptions): Promise<string[] | null> {
   await refreshBeforeCommand(ws, 'shared');
-  return withLease(ws, (leased) => remove(withLostMachines(leased), options), { allowWithoutQuorum: true });
+  return withLease(ws, (leased) => remove(withLostMachines(leased), options), {
+    allowWithoutQuorum: true,
+    outlastsManagers: true,
+  });
 }
 
 /** Lost machines are billed too, even in a cloud that the cluster has left. */
@@ -104,7 +108,8 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
     try {
       await destroyAll(ws, store, found, options);
       removeContext(ws, { cluster: name, clusterId: store.state.cluster.id });
-      if (hasStore(ws)) await (await ws.ports.keyStore?.())?.closeStore(ws);
+      const closeStore = async (): Promise<unknown> => (await ws.ports.keyStore?.())?.closeStore(ws);
+      if (hasStore(ws)) await attempt(ws, options.force, 'close the store', closeStore);
       if (backups === 'keep') keepBackups(ws, found.cluster);
       forgetCluster(ws, name);
     } finally {
@@ -223,6 +228,7 @@ async function findResources(ws: Workspace, options: RemoveClusterOptions): Prom
       },
     );
   if (!force && !ignorePending) refuseUnlisted(ws, cluster.state, fleet);
+  if (!force) await refuseOtherAccount(ws, fleet, driversInPlay(cluster.state));
   if (!force) refuseMissing(fleet);
   const machines = reachable(fleet);
   const drivers = new Set([

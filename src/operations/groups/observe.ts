@@ -40,6 +40,8 @@ export interface Observation {
   readonly machines: readonly Machine[];
   /** The names that the clouds list. */
   readonly listed: ReadonlySet<string>;
+  /** The clouds' lists beside the records, once the cluster exists. */
+  readonly fleet?: MachineFleet;
   /** Duplicate machines in groups that are not paused. */
   readonly surplus: readonly Machine[];
   /** The nodes and their tasks, once the swarm exists. */
@@ -145,6 +147,7 @@ export async function observe(ctx: ObserveContext): Promise<Observation> {
   return {
     observed,
     view,
+    fleet,
     machines: [...fleet.machines, ...replacedRecords(ws, fleet)],
     listed,
     surplus: view === null ? duplicates : await withoutDataHolders(ws, duplicates),

@@ -1,5 +1,6 @@
 /** Plans and applies the keys `store` and `members` of a cluster file. */
 import { existsSync } from 'node:fs';
+import path from 'node:path';
 
 import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import {
@@ -27,11 +28,14 @@ import { sharedKey } from '../backup-store/backup-facts.ts';
 import type { Conflict, Declared } from '../declaration/declared.ts';
 import type { ApplyInput, KindInput, KindPlan, ResourceChange } from '../declaration/resource-kind.ts';
 import { resolveStore } from '../store/declared-store.ts';
-import { ensureMemberCertificate } from '../store/member-certificate.ts';
-import { leaveStore } from '../store/open-store.ts';
-import type { Revision } from '../store/revision.ts';
-import { changeStore, fillStore, isBehind, markMoved, type Team } from '../store/save-store.ts';
-import { ownMember, STORE_WAIT_MS, withStore } from '../store/store-client.ts';
+import { certificateToStore, ensureMemberCertificate } from '../store/member-certificate.ts';
+import { closeFormerStores, giveUpStore } from '../store/close-store.ts';
+import { fillStore, readTarget, type Target, type Team } from '../store/fill-store.ts';
+import { askManagers } from '../store/outdated.ts';
+import { rolledBack } from '../store/store-errors.ts';
+import { isUsableKey, type Revision } from '../store/revision.ts';
+import { changeStore } from '../store/save-store.ts';
+import { ownMember, refuseFile, STORE_WAIT_MS, withStore } from '../store/store-client.ts';
 import { finishRemoval, removalFor, revokeLeavers as revokeListed } from './remove-members.ts';
 import { ownRecipient } from '../keys/own-identity.ts';
 import { isNotFound } from '../../files/file-store.ts';
@@ -72,33 +76,15 @@ export async function storeConflicts({ ws, sections }: Declared): Promise<Confli
   if (store === undefined) return [];
 
   const wanted = members === undefined ? await onlyOwn(ws) : membersOf(members);
+  const unusable = Object.entries(wanted).filter(([, { key }]) => !isUsableKey(key));
   const before = knownMembers(ws)[0] ?? {};
   const recipients = typeof backup === 'object' ? (backup.recipients ?? []) : [];
   const stillReading = leavingOperators(before, wanted).filter((name) => recipients.includes(before[name]?.key ?? ''));
   return [
     ...(isOff ? [] : memberConflicts(wanted)),
+    ...unusable.map(([name]): Conflict => [`members.${name}`, 'is not a usable age public key']),
     ...stillReading.map((name): Conflict => ['backup.recipients', `still has the key of ${name}, who leaves`]),
   ];
-}
-
-interface Target {
-  /** Whether `apply` must write the store from this folder. */
-  readonly requiresFilling: boolean;
-  /** The newest revision of this cluster that the filling supersedes. */
-  readonly replaced: Revision | null;
-}
-
-/** An unreachable store is assumed to be as the folder knows it. */
-async function readTarget(ws: Workspace, to: string): Promise<Target> {
-  const cached = cacheOf(ws);
-  if (!clusterExists(ws.home, ws.clusterName)) return { requiresFilling: true, replaced: null };
-
-  const head = await withStore(ws, to, STORE_WAIT_MS.optional, (store) => store.newest()).catch(failureIn);
-  if (isBeltError(head)) return { requiresFilling: cached?.to !== to, replaced: null };
-
-  const requiresFilling = cached?.to !== to || isBehind(head, cached);
-  const isSameCluster = head?.clusterId === ws.cluster().tag.clusterId;
-  return { requiresFilling, replaced: requiresFilling && isSameCluster ? head : null };
 }
 
 /** Every list whose members may have the keys. The folder of a restored cluster may only know those of its backup. */
@@ -118,22 +104,33 @@ function memberLines(before: readonly Members[], after: Members): ResourceChange
   return changesFromAll(before, after).map(({ name, summary }) => changeOf(name, summary));
 }
 
+function fillingLines(entry: string, { state, from }: Target): ResourceChange[] {
+  if (state === 'current') return [];
+  if (state === 'new') return [{ ...changeOf(entry, `store the cluster's keys in ${entry}`), change: 'create' }];
+  if (state === 'rolled back') return [changeOf(entry, `write the rolled-back store ${entry} again from this folder`)];
+  return [
+    changeOf(entry, `move the store from ${from} to ${entry}, so that checkouts with the former one stop working`),
+  ];
+}
+
 async function planChanges(input: KindInput): Promise<ResourceChange[]> {
   const { ws, sections } = input;
   const current = cacheOf(ws)?.to ?? sharedStore(ws)?.to;
   if (sections.store === 'off' && current !== undefined)
     return [
-      changeOf(current, `stop using the store ${current}, and keep the keys only in this folder`),
+      changeOf(
+        current,
+        `close the store ${current} and keep the keys only in this folder, so that other checkouts stop working`,
+      ),
       ...memberLines(knownMembers(ws), await onlyOwn(ws)),
     ];
 
   const wanted = wantedStore(input);
   if (wanted === null) return [];
 
-  const { requiresFilling, replaced } = await readTarget(ws, wanted.to);
-  const lines = memberLines(membersBefore(ws, replaced), wanted.members);
-  if (!requiresFilling) return lines;
-  return [{ ...changeOf(wanted.entry, `store the cluster's keys in ${wanted.entry}`), change: 'create' }, ...lines];
+  refuseFile(wanted.to);
+  const target = await readTarget(ws, wanted.to);
+  return [...fillingLines(wanted.entry, target), ...memberLines(membersBefore(ws, target.replaced), wanted.members)];
 }
 
 /** The former readers whose certificates belt cannot revoke. */
@@ -148,13 +145,13 @@ export async function planStore(input: KindInput): Promise<KindPlan> {
   const { names = [], certificates = [] } = cacheOf(ws)?.removal ?? {};
   const who = (names.length > 0 ? names : [...new Set([...certificates, ...unrevocable(ws)])]).join(', ');
   if (who !== '') changes.push(changeOf(who, `finish the removal of ${who}${names.length > 0 ? `: ${ROTATION}` : ''}`));
+
+  for (const former of cacheOf(ws)?.unclosed ?? []) changes.push(changeOf(former, `close the former store ${former}`));
   return { changes, onlyResumes };
 }
 
 /** A store that lacks a key, or has a retired one, would mislead every member. */
 async function requireAllKeys(ws: Workspace): Promise<void> {
-  if (!clusterExists(ws.home, ws.clusterName)) return;
-
   const { files } = ws.cluster();
   if (![files.sshKey, files.caKey].every(existsSync)) throw noSshKey(files.sshKey);
   requireCurrentSshKey(ws);
@@ -197,11 +194,16 @@ export async function checkStore(input: ApplyInput): Promise<void> {
   const before = cacheOf(ws)?.members;
   await requireOperator(ws, before === undefined ? [wanted.members] : [before, wanted.members]);
   await withStore(ws, wanted.to, STORE_WAIT_MS.required, (store) => store.newest());
-  if ((await readTarget(ws, wanted.to)).requiresFilling) await requireAllKeys(ws);
+  if (!clusterExists(ws.home, ws.clusterName)) return;
+
+  await askManagers(ws);
+  const { state, outdated } = await readTarget(ws, wanted.to);
+  if (outdated.length > 0) throw rolledBack(cacheOf(ws)?.to ?? wanted.to, outdated);
+  if (state !== 'current') await requireAllKeys(ws);
 }
 
 /** What the store must say once it has these members. */
-async function teamOf(ws: Workspace, members: Members, replaced: Revision | null): Promise<Team> {
+async function teamOf(ws: Workspace, { to, members }: WantedStore, { from, replaced }: Target): Promise<Team> {
   const cached = cacheOf(ws);
   const stores = [cached, replaced].filter((one) => one !== null);
 
@@ -210,28 +212,35 @@ async function teamOf(ws: Workspace, members: Members, replaced: Revision | null
     removal = await removalFor(ws, { before, after: members, pending: removal });
 
   const withoutList = stores.length === 0 ? unlistedAmong(sharedStore(ws)?.members ?? {}) : [];
+  const left = from === null ? [] : [resolveStore(from, path.dirname(ws.home.folder))];
+  const formers = [...(cached === null ? [] : [...cached.unclosed, cached.to]), ...left];
   return {
     members,
     removal,
     issued: stores.flatMap(({ issued }) => issued),
     unlisted: [...stores.flatMap(({ unlisted }) => unlisted), ...withoutList],
+    unclosed: [...new Set(formers)].filter((former) => former !== to),
   };
 }
 
-async function storeMembers(ws: Workspace, { to, entry, members }: WantedStore): Promise<void> {
-  const former = cacheOf(ws);
-  const { requiresFilling, replaced } = await readTarget(ws, to);
-  const team = await teamOf(ws, members, replaced);
+async function storeMembers(ws: Workspace, wanted: WantedStore): Promise<void> {
+  const { to, entry, members } = wanted;
+  const target = await readTarget(ws, to);
+  const team = await teamOf(ws, wanted, target);
 
-  if (requiresFilling) await fillStore(ws, to, team);
+  if (target.state !== 'current') await fillStore(ws, { to, entry, team, replaced: target.replaced });
   else if (changesFromAll(knownMembers(ws), members).length > 0) {
     const resigns = knownMembers(ws).some((before) => leavingOperators(before, members).length > 0);
     await changeStore(ws, { members, removal: team.removal, resigns }, STORE_WAIT_MS.required);
   }
 
-  if (former !== null && former.to !== to) await markMoved(ws, former, entry);
   noteFacts(ws, { [STORE_FACT]: { to: entry, members } });
-  await ensureMemberCertificate(ws, (await ownMember(ws, members)).name);
+  const { name } = await ownMember(ws, members);
+  await ensureMemberCertificate(ws, name);
+
+  // The next command repeats a failed write.
+  const certificate = target.state === 'current' ? undefined : certificateToStore(ws, name, null);
+  if (certificate !== undefined) await changeStore(ws, { certificate }, STORE_WAIT_MS.optional).catch(failureIn);
 }
 
 /** Runs before the first machine is ordered, so that no key is used before the store has it. */
@@ -273,9 +282,8 @@ function requireRevoked(ws: Workspace): void {
 }
 
 /** Closes the store, once no other member's key opens the cluster. */
-async function giveUpStore(ws: Workspace): Promise<void> {
-  await changeStore(ws, { movedTo: 'off' }, STORE_WAIT_MS.required);
-  leaveStore(ws);
+async function endStore(ws: Workspace): Promise<void> {
+  await giveUpStore(ws);
 
   noteFacts(ws, { [STORE_FACT]: null });
   const failure = await confirmFacts(ws);
@@ -290,8 +298,9 @@ async function shareBackupKeys(ws: Workspace): Promise<void> {
 
 export async function finishStore({ ws, sections, changes }: ApplyInput): Promise<void> {
   await finishRemoval(ws);
+  if (hasStore(ws)) await closeFormerStores(ws, sharedStore(ws)?.to ?? 'off');
   requireRevoked(ws);
-  if (changes.own && sections.store === 'off') return giveUpStore(ws);
+  if (changes.own && sections.store === 'off') return endStore(ws);
   if (!changes.own || !hasStore(ws) || !existsSync(ws.cluster().files.backupKey)) return;
 
   const failure = await shareBackupKeys(ws).catch(failureIn);

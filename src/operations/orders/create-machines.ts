@@ -15,6 +15,7 @@ import { driversInPlay } from '../../provision/fleet.ts';
 import { nameOfDown } from '../../planning/machines/fleet.ts';
 import { generationTags } from '../../machines/generation.ts';
 import { ownGeneration } from '../../workspace/generation/own-generation.ts';
+import { refuseOtherAccount } from '../../workspace/other-account.ts';
 import { refuseIfSuperseded } from '../../workspace/generation/require-newest.ts';
 import { compressNames } from '../../range/compress.ts';
 import { planNetworkForCreate, warnAboutNetwork } from '../../workspace/network/planned-network.ts';
@@ -229,7 +230,10 @@ async function depsOf(
         'driver_silent',
         `${nameOfDown(down)} is unreachable, so belt uses the last known list of its machines: ${down.error.message}`,
       ),
-    onListed: () => refuseIfSuperseded(ws),
+    onListed: async (fleet) => {
+      refuseIfSuperseded(ws);
+      await refuseOtherAccount(ws, fleet, [driver.name]);
+    },
     newId,
     now: ws.ports.now,
     signal: ws.signal,

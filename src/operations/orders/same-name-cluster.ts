@@ -27,7 +27,10 @@ export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): 
       'refused',
       `${driver.name} has machines of cluster ${name} (${names}), but its store does not have that cluster. Nothing was changed.`,
       {
-        hint: 'Check the value of store. To add or move a store, run belt apply in a folder that has the keys: run belt ls there with the previous cluster file first.',
+        hint: {
+          commands: [cmd`\${EDITOR:-vi} ${ws.choice.declared.name}`],
+          text: 'Check the value of store. To add or move a store, run belt apply in a folder that has the keys: run belt ls there with the previous cluster file first. If the cluster was removed, belt destroy removes these machines too.',
+        },
       },
     );
 

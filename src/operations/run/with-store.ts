@@ -2,13 +2,14 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 
-import { failureIn } from '../../errors.ts';
-import { clusterFiles } from '../../state/cluster.ts';
+import { BeltError, cmd, failureIn, isBeltError, MANAGER_OF_OTHER_CA } from '../../errors.ts';
+import { clusterExists, clusterFiles } from '../../state/cluster.ts';
 import { clusterFileIn, listClusters } from '../../state/find-home.ts';
 import { needOwnHome } from '../../state/home.ts';
 import { type FileInFolder, mayNameStore } from '../../workspace/key-store-port.ts';
 import { readConfig } from '../../workspace/read-config.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 import { definitionOf } from './definitions.ts';
 
 /** A pipeline that is killed takes its folder with it, so a long command does not wait for its end, ms. */
@@ -58,13 +59,62 @@ async function openStores(ws: Workspace, { declared, cached }: Stores): Promise<
     await (await storeModule()).open(own, null);
 }
 
-async function finish(ws: Workspace, { hasSucceeded }: { readonly hasSucceeded: boolean }): Promise<void> {
+/** Returns why a store has missed what the folder knows, or undefined. */
+async function finish(
+  ws: Workspace,
+  { hasSucceeded }: { readonly hasSucceeded: boolean },
+): Promise<BeltError | undefined> {
   // Operators use these commands while the managers are down.
   const recordsCertificates = hasSucceeded && definitionOf(ws.command).inventory !== 'quick';
   for (const one of recordsCertificates ? clustersWith(ws, 'unrecorded') : [])
     await (await import('../certs/unrecorded.ts')).tryRecordingPending(one);
 
-  for (const one of clustersWith(ws, 'storeCache')) await (await storeModule()).update(one);
+  let missed: BeltError | undefined;
+  for (const one of clustersWith(ws, 'storeCache')) {
+    const failure = await (await storeModule()).uploadLocation(one);
+    if (one.clusterName === ws.clusterName || listClusters(ws.home).length === 1) missed = failure;
+    else warnOfMissed(ws, failure);
+  }
+  return missed;
+}
+
+function warnOfMissed(ws: Workspace, failure: BeltError | undefined): void {
+  if (failure !== undefined && !ws.signal.aborted)
+    ws.tell('store_problem', `Failed to update the store: ${failure.message}`);
+}
+
+/** A new checkout relies on the store, so a change is unfinished until the store has it. Throws `partly`. */
+function requireStored(ws: Workspace, failure: BeltError | undefined): void {
+  // The rerun of an apply or a recovery may have nothing else to do.
+  const isChange = ws.unsaved.hasChangedCluster || definitionOf(ws.command).catchesUp !== undefined;
+  if (!isChange || ws.choice.dryRun === true) {
+    warnOfMissed(ws, failure);
+    return;
+  }
+
+  const cause = failure ?? (listClusters(ws.home).length > 0 ? ws.unsaved.unusableStore : undefined);
+  if (cause === undefined) return;
+  throw new BeltError('partly', `The command has done its work, but the store has not learned that: ${cause.message}`, {
+    cause,
+    hint: {
+      commands: [cmd`belt apply`],
+      text: 'Keep this directory, and run belt apply here once the store can be written.',
+    },
+  });
+}
+
+/** A member gets a colleague's new CA from the store, and needs no export. */
+function adviseMember(ws: Workspace, error: unknown): unknown {
+  const isOtherCa = isBeltError(error) && error.reason === MANAGER_OF_OTHER_CA;
+  if (!isOtherCa || !clusterExists(ws.home, ws.clusterName) || !hasStore(ws)) return error;
+
+  const { code, machine, reason } = error;
+  return new BeltError(code, "The managers have another CA than this command's copy of the store", {
+    machine,
+    reason,
+    cause: error,
+    hint: { rerun: true, text: 'If that fails too, the store was rolled back. Run belt apply in a current folder.' },
+  });
 }
 
 function uploadRegularly(ws: Workspace): Disposable {
@@ -86,21 +136,27 @@ function uploadRegularly(ws: Workspace): Disposable {
   return { [Symbol.dispose]: () => clearInterval(timer) };
 }
 
+/** The command itself reports an unusable folder. */
+const ignore = (error: unknown): undefined => failureIn(error) && undefined;
+
 export async function withStores<T>(ws: Workspace, act: () => Promise<T>): Promise<T> {
   const isSkipped = definitionOf(ws.command).needsNoKeys || Boolean(ws.ports.env['BELT_CONTROLLER']);
   const stores = isSkipped ? null : findStores(ws);
   if (stores === null) return act();
 
-  const hasStore = stores.declared !== null || stores.cached.length > 0;
-  if (hasStore) await openStores(ws, stores);
+  const usesStore = stores.declared !== null || stores.cached.length > 0;
+  if (usesStore) await openStores(ws, stores);
 
-  let hasSucceeded = false;
-  try {
-    using _uploads = hasStore ? uploadRegularly(ws) : undefined;
-    const result = await act();
-    hasSucceeded = true;
-    return result;
-  } finally {
-    if (!ws.signal.aborted) await finish(ws, { hasSucceeded }).catch(failureIn);
-  }
+  const run = async (): Promise<T> => {
+    using _uploads = usesStore ? uploadRegularly(ws) : undefined;
+    return await act();
+  };
+  const result = await run().catch(async (error: unknown) => {
+    if (!ws.signal.aborted) warnOfMissed(ws, await finish(ws, { hasSucceeded: false }).catch(ignore));
+    throw usesStore ? adviseMember(ws, error) : error;
+  });
+
+  if (!ws.signal.aborted)
+    requireStored(ws, await finish(ws, { hasSucceeded: true }).catch(usesStore ? failureIn : ignore));
+  return result;
 }

@@ -8,9 +8,8 @@ import * as v from 'valibot';
 
 import { classOfKey } from '../../config/classes.ts';
 import { usesOwnServers } from '../../machines/driver-traits.ts';
-import { isCreatedAfter, isSameMachine } from '../../machines/identity.ts';
-import { type Facts, isGuard, newestFacts, valueDigest } from '../../planning/facts/fact.ts';
-import { mergeDeferred } from '../../planning/machines/deferred.ts';
+import { type Facts, isAccessKey, valueDigest } from '../../planning/facts/fact.ts';
+import { IN_USE_FACT } from '../../planning/facts/withdrawals.ts';
 import { ClusterRestore } from '../../schemas/restores.ts';
 import { DeferredEntry } from '../../state/deferred-entry.ts';
 import { encodeDeferred, readDeferredFile } from '../../state/deferred-file.ts';
@@ -23,10 +22,8 @@ import { encodeFacts, readFactsCache } from '../../workspace/facts/cache.ts';
 import { GENERATION_FACT } from '../../workspace/facts/place.ts';
 import { generationIn } from '../../workspace/generation/own-generation.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
-import { STORE_FACT } from '../../workspace/write-keys.ts';
 import { DESTINATION_FACT, KEY_FACT } from '../backup-store/backup-facts.ts';
 import type { Bundle } from '../keys/bundle.ts';
-import { RETIRED_FACT } from '../../workspace/current-keys.ts';
 
 export interface Location {
   readonly state: ClusterState;
@@ -36,16 +33,12 @@ export interface Location {
   readonly restore: ClusterRestore | null;
 }
 
-const STORED_FACTS: readonly string[] = [
-  GENERATION_FACT,
-  KEY_FACT,
-  DESTINATION_FACT,
-  STORE_FACT,
-  RETIRED_FACT,
-  'cluster-file',
-];
+const STORED_FACTS: readonly string[] = [GENERATION_FACT, KEY_FACT, DESTINATION_FACT, IN_USE_FACT, 'cluster-file'];
 
-function only<T>(record: Readonly<Record<string, T>>, isKept: (key: string) => boolean): Record<string, T> {
+/** More machines would not fit into a revision. The clouds still list them. */
+const MACHINES_MAX = 3_000;
+
+export function only<T>(record: Readonly<Record<string, T>>, isKept: (key: string) => boolean): Record<string, T> {
   return Object.fromEntries(Object.entries(record).filter(([key]) => isKept(key)));
 }
 
@@ -67,7 +60,7 @@ export function folderLocation(ws: WorkspaceView): Location {
  */
 export function storedPart({ state, agents, facts, deferred, restore }: Location): Location {
   const managers = agents.managers.map(({ name }) => name);
-  const keepsAll = managers.length === 0 || restore !== null;
+  const keepsAll = (managers.length === 0 || restore !== null) && Object.keys(state.machines).length <= MACHINES_MAX;
   const isKept = (name: string): boolean =>
     keepsAll || managers.includes(name) || usesOwnServers(state.machines[name]?.driver ?? '');
 
@@ -81,7 +74,7 @@ export function storedPart({ state, agents, facts, deferred, restore }: Location
       resizing: [],
     },
     agents: { ...agents, leader: null, keys: only(agents.keys, isKept), expires: {}, revokedWord: null },
-    facts: only(facts, (key) => classOfKey(key) === 'fact' || isGuard(key) || STORED_FACTS.includes(key)),
+    facts: only(facts, (key) => classOfKey(key) === 'fact' || isAccessKey(key) || STORED_FACTS.includes(key)),
     deferred,
     restore,
   };
@@ -110,64 +103,15 @@ export function decodeLocation(bundle: Bundle): Location {
   };
 }
 
-/** The digests by which a folder notices that it has something to upload. */
-export function locationDigests(location: Location): { readonly location: string; readonly managers: string } {
+/** The digests by which a folder notices that it has something to upload, and which side has changed a part. */
+export function locationDigests(location: Location): Readonly<Record<'location' | 'managers' | 'restore', string>> {
   const stored = storedPart(location);
   return {
     location: hash('sha256', JSON.stringify(stored)),
-    managers: valueDigest([stored.agents.managers, stored.restore]),
+    managers: valueDigest([generationOf(stored), stored.agents.epoch, stored.agents.managers]),
+    restore: valueDigest(stored.restore),
   };
 }
 
 export const generationOf = ({ facts, restore }: Location): number =>
   Math.max(generationIn(facts).number, restore?.generation?.number ?? 0);
-
-const union = (a: readonly string[], b: readonly string[]): string[] => [...new Set([...a, ...b])];
-
-/** The names under which `other` has the better record: a machine that `main` lacks, or one that replaced it. */
-function newerMachines(main: ClusterState, other: ClusterState): Set<string> {
-  const newer = Object.values(other.machines).filter((machine) => {
-    const known = main.machines[machine.name];
-    return known === undefined || (!isSameMachine(known, machine) && isCreatedAfter(machine, known));
-  });
-  return new Set(newer.map(({ name }) => name));
-}
-
-/**
- * Combines two views of a cluster. The newer generation or epoch names the managers, and `preferred` breaks a tie.
- * Revocations, facts and deferred work are never lost. The machines of an older generation are dropped. Pure.
- */
-export function mergeLocations(preferred: Location, other: Location, nowMs: number): Location {
-  const lead = generationOf(other) - generationOf(preferred) || other.agents.epoch - preferred.agents.epoch;
-  const main = lead > 0 ? other : preferred;
-  const rest = lead > 0 ? preferred : other;
-
-  const added = generationOf(main) === generationOf(rest) ? newerMachines(main.state, rest.state) : new Set<string>();
-  const byMachine = <T>(own: Record<string, T>, others: Record<string, T>): Record<string, T> => ({
-    ...only(own, (name) => !added.has(name)),
-    ...only(others, (name) => added.has(name)),
-  });
-  const shutOut = Object.keys({ ...main.agents.shutOut, ...rest.agents.shutOut }).map((signer) => [
-    signer,
-    Math.max(main.agents.shutOut[signer] ?? 0, rest.agents.shutOut[signer] ?? 0),
-  ]);
-
-  return {
-    state: {
-      ...main.state,
-      machines: byMachine(main.state.machines, rest.state.machines),
-      hostKeys: byMachine(main.state.hostKeys, rest.state.hostKeys),
-    },
-    agents: {
-      ...main.agents,
-      keys: byMachine(main.agents.keys, rest.agents.keys),
-      destroyed: union(main.agents.destroyed, rest.agents.destroyed),
-      revoked: union(main.agents.revoked, rest.agents.revoked),
-      revokedOperators: union(main.agents.revokedOperators, rest.agents.revokedOperators),
-      shutOut: Object.fromEntries(shutOut),
-    },
-    facts: newestFacts(main.facts, rest.facts),
-    deferred: mergeDeferred([...rest.deferred, ...main.deferred], nowMs),
-    restore: main.restore,
-  };
-}

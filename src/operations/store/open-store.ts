@@ -2,17 +2,19 @@
  * The store: a bucket or directory that has a cluster's keys for its members, so that `.belt/` is only a cache.
  *
  * Each command first brings the folder up to the store's newest revision, and then runs on that folder as it does without
- * a store. Keys travel in one direction. `writeKeys()` stores a new key before it reaches any folder, so the store's keys
- * always win. The location (location.ts) is merged, and uploaded during and after a command. revision.ts has the format
- * and explains why a forger fails, and trust.ts decides about an unknown signing key.
+ * a store. `writeKeys()` stores a new key before it reaches any folder, so the store's keys win as long as its revisions
+ * continue those that the folder has seen. After a rollback, the managers decide (outdated.ts). The location (location.ts)
+ * is merged, and uploaded during and after a command. revision.ts has the format and explains why a forger fails, and
+ * trust.ts decides about an unknown signing key.
  */
-import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync } from 'node:fs';
 import path from 'node:path';
 
 import { issuedAt } from '../../certs/identity.ts';
 import { clusterClaim } from '../../config/consent.ts';
-import { BeltError, failureIn, isBeltError } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError, MANAGER_OF_OTHER_CA } from '../../errors.ts';
 import { replaceFileSync } from '../../files/atomic-file.ts';
+import { newestFacts } from '../../planning/facts/fact.ts';
 import { leavingOperators } from '../../planning/members/members.ts';
 import { clusterExists, clusterFiles, viewCluster } from '../../state/cluster.ts';
 import { writeDeferredFile } from '../../state/deferred-file.ts';
@@ -21,44 +23,43 @@ import { noteRemovals } from '../../state/removals.ts';
 import { writeRestoreFile } from '../../state/restore-file.ts';
 import { readStoreFile, type StoreFile, writeStoreFile } from '../../state/store-file.ts';
 import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
+import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { cacheFacts } from '../../workspace/facts/learn.ts';
 import type { FileInFolder } from '../../workspace/key-store-port.ts';
 import type { Workspace } from '../../workspace/workspace.ts';
 import { hasStore, sharedStore } from '../../workspace/write-keys.ts';
 import type { Identities } from '../../swarm/recovery/backup-keys.ts';
+import { isStoreUrl } from '../backup-store/store-access.ts';
 import { addIdentities } from '../keys/own-identity.ts';
 import { type Bundle, createFolder, KEY_FILES, readBundle, replaceInFolder } from '../keys/bundle.ts';
 import { type DeclaredStore, initialConfig, readDeclaredStore, resolveStore } from './declared-store.ts';
-import {
-  decodeLocation,
-  folderLocation,
-  generationOf,
-  type Location,
-  locationDigests,
-  mergeLocations,
-} from './location.ts';
-import { ensureMemberCertificate } from './member-certificate.ts';
-import { hasVouchedForAll, type Revision } from './revision.ts';
-import {
-  changeStore,
-  isBehind,
-  keysDigest,
-  movedError,
-  publicKeysDigest,
-  oneAtATime,
-  rolledBack,
-} from './save-store.ts';
+import { keysDigest, publicKeysDigest } from './draft.ts';
+import { leaveStore } from './close-store.ts';
+import { decodeLocation, folderLocation, generationOf, type Location, locationDigests } from './location.ts';
+import { certificateToStore, ensureMemberCertificate } from './member-certificate.ts';
+import { mergeLocations } from './merge-locations.ts';
+import { allBackupKeys, askManagers, findOutdated, hasAllKeys, hasBackupKey, otherStore } from './outdated.ts';
+import { type Head, hasVouchedForAll } from './revision.ts';
+import { changeStore, oneAtATime } from './save-store.ts';
 import { decryptPart, type OwnMember, ownMember, STORE_WAIT_MS, withStore } from './store-client.ts';
-import { requireTrusted } from './trust.ts';
+import { lostRevision, movedError, otherStoreError, ROLLED_BACK, rolledBack } from './store-errors.ts';
+import { hasMachinesLeft, requireTrusted } from './trust.ts';
 
-export { closeStore, saveKeys, updateStore as update, uploadLocation } from './save-store.ts';
+export { closeStore } from './close-store.ts';
+export { saveKeys, uploadLocation } from './save-store.ts';
+export { leaseFromStore } from './store-lease.ts';
 
 /** These can recreate the folder from a backup or a manager, so they continue without a store and a cache. */
 const WORKS_WITHOUT_STORE = /^(recover|swarm adopt|backup (restore|ls|show|verify|drill))$/;
 
+const REMOVES_CLUSTER = /^(destroy|cluster rm)$/;
+
+/** A store that has moved more often than this since a backup is not followed. */
+const MOVES_MAX = 10;
+
 /** A revision as one member can read it. */
 interface Opened {
-  readonly head: Revision;
+  readonly head: Head;
   readonly own: OwnMember;
   /** The cluster's keys, or a reader's certificate. */
   readonly keys: Bundle;
@@ -100,7 +101,7 @@ function acceptRemoval(ws: Workspace, { head, keys }: Opened): void {
 }
 
 /** A folder without machines has lost the race of two first applies. Throws `refused` for any other stranger. */
-function setAsideOtherCluster(ws: Workspace, head: Revision, cached: StoreFile | null): void {
+function setAsideOtherCluster(ws: Workspace, head: Head, cached: StoreFile | null): void {
   const { state, files } = ws.cluster();
   if (state.cluster.id === head.clusterId) return;
 
@@ -140,55 +141,111 @@ async function applyLocation(ws: Workspace, own: Location, merged: Location): Pr
   writeRestoreFile(files, merged.restore);
 }
 
-/** Returns the digests to keep if the folder has a change that it has not uploaded yet, or else null. */
-async function updateFrom(
-  ws: Workspace,
-  { head, own, keys }: Opened,
-  cached: StoreFile | null,
-): Promise<ReturnType<typeof locationDigests> | null> {
+/** A revision that is about to replace what a folder has. */
+interface Incoming extends Opened {
+  readonly to: string;
+  readonly stored: Location;
+  /** Whether it does not continue the revision that the folder has seen. */
+  readonly isFork: boolean;
+}
+
+/** Throws unless the folder may give up its keys for the store's. It never gives up one that may be current. */
+async function requireNewer(ws: Workspace, incoming: Incoming, cached: StoreFile | null): Promise<void> {
+  const { to, head, keys, stored, isFork } = incoming;
   const { folder } = ws.cluster().files;
   const local = readBundle(folder, KEY_FILES);
-  const before = folderLocation(ws);
-  const stored = decodeLocation(await decryptPart(head.location, own));
+  const failure = isFork ? await askManagers(ws) : null;
+
+  const facts = newestFacts(readFactsCache(ws).facts, stored.facts);
+  const named = otherStore(ws, to, facts, stored.facts);
+  if (named !== null && cached === null) throw otherStoreError(to, named);
 
   // A folder that was recreated without the store may have brought the cluster back with the keys of its backup.
   const isNewer =
     issuedAt(local.get('ca.crt') ?? '') > issuedAt(keys.get('ca.crt') ?? '') ||
-    (generationOf(before) > generationOf(stored) && publicKeysDigest(local) !== head.publicKeys);
+    (generationOf(folderLocation(ws)) > generationOf(stored) && publicKeysDigest(local) !== head.publicKeys);
   if (cached === null && isNewer)
     throw new BeltError(
       'failed',
       `The cluster now runs with the keys in ${folder}, and the store has others. Delete belt-store/${head.cluster} there, run belt apply here, and rotate the keys.`,
+      { hint: cmd`belt apply` },
     );
 
-  // A folder from before the store may have the only copy of the backup key.
-  const names = keyFilesOf(own).filter((name) => name !== 'backup.key' || keys.has(name));
-  for (const name of names) replaceInFolder(folder, name, keys.get(name));
+  const ownFaults = await findOutdated({ keys: local, members: (cached ?? head).members }, facts);
+  if (failure?.reason === MANAGER_OF_OTHER_CA) ownFaults.push('ca');
+  const storeFaults = await findOutdated({ keys, members: head.members }, facts);
 
-  const digests = locationDigests(before);
-  const hasNews = cached !== null && digests.managers !== cached.synced.managers;
-  const now = ws.ports.now();
-  if (head.revision !== cached?.revision)
-    await applyLocation(
-      ws,
-      before,
-      hasNews ? mergeLocations(before, stored, now) : mergeLocations(stored, before, now),
-    );
-
-  return digests.location === cached?.synced.location ? null : (cached?.synced ?? locationDigests(stored));
+  // Backup keys are only ever added to a folder, so a store that lacks one takes nothing from it.
+  const losses = storeFaults.filter(
+    (one) => !ownFaults.includes(one) && (one !== 'backup-key' || ownFaults.length === 0),
+  );
+  if (isFork && cached !== null && (losses.length > 0 || (ownFaults.length === 0 && !hasAllKeys(keys, local))))
+    throw lostRevision(to, cached.revision);
+  if (losses.length > 0) throw rolledBack(to, losses);
 }
 
-async function readNewest(
+/** Returns the digests on which the folder and the store agree afterwards. */
+async function updateFrom(
   ws: Workspace,
-  to: string,
+  { head, own, keys, stored, isFork }: Incoming,
   cached: StoreFile | null,
-): Promise<{ readonly head: Revision; readonly path: string } | null> {
-  const waitMs = clusterExists(ws.home, ws.clusterName) ? STORE_WAIT_MS.optional : STORE_WAIT_MS.required;
-  return withStore(ws, to, waitMs, async (store) => {
-    const head = await store.newest();
-    if (cached !== null && isBehind(head, cached)) throw rolledBack(cached);
-    return head && { head, path: store.pathOf(head.revision) };
+): Promise<ReturnType<typeof locationDigests>> {
+  const { folder } = ws.cluster().files;
+  const backupKeys = allBackupKeys(keys, readBundle(folder, KEY_FILES));
+  for (const name of keyFilesOf(own))
+    replaceInFolder(folder, name, name === 'backup.key' ? backupKeys : keys.get(name));
+
+  const before = folderLocation(ws);
+  const base = isFork ? { managers: '', restore: '' } : (cached?.synced ?? null);
+  if (head.hash !== cached?.hash || !cached.isMerged)
+    await applyLocation(ws, before, mergeLocations({ own: before, stored, base, nowMs: ws.ports.now() }));
+
+  const after = locationDigests(folderLocation(ws));
+  const inStore = locationDigests(stored);
+  const hadUploaded = !isFork && locationDigests(before).location === cached?.synced.location;
+  return hadUploaded && after.managers === inStore.managers && after.restore === inStore.restore ? after : inStore;
+}
+
+interface Newest {
+  readonly head: Head & { readonly path: string };
+  readonly isFork: boolean;
+}
+
+/** A new checkout has nothing else to show for a failure than the bucket's own words. */
+function explainFailure(to: string, failure: BeltError): BeltError {
+  if (failure.code !== 'failed' || !isStoreUrl(to)) return failure;
+  return new BeltError('failed', `Failed to read the store ${to}: ${failure.message}`, {
+    cause: failure,
+    hint: failure.hint ?? {
+      rerun: true,
+      text: 'Check the bucket and its credentials. To recover without the store, run belt recover --from DESTINATION --identity FILE.',
+    },
   });
+}
+
+async function readNewest(ws: Workspace, to: string, cached: StoreFile | null): Promise<Newest | null> {
+  const hasFolder = clusterExists(ws.home, ws.clusterName);
+  const read = withStore(ws, to, hasFolder ? STORE_WAIT_MS.optional : STORE_WAIT_MS.required, async (store) => {
+    const head = await store.newest();
+    if (cached === null) return head && { head, isFork: false };
+
+    const isFork = head === null || !(await store.descends(head, cached));
+    const isOpen = head?.clusterId === viewCluster(ws.home, ws.clusterName).cluster.id && !head.isRemoved;
+    if (head === null || (isFork && !isOpen)) throw lostRevision(to, cached.revision);
+    return { head, isFork };
+  });
+  return read.catch((error: unknown) => Promise.reject(hasFolder ? error : explainFailure(to, failureIn(error))));
+}
+
+/** Creates a folder for a removed cluster whose machines are still listed, such as those of a late `belt create`. */
+async function reopenForRemoval(ws: Workspace, declared: DeclaredStore | null, opened: Opened): Promise<void> {
+  if (declared === null || opened.own.role !== 'operator' || clusterExists(ws.home, ws.clusterName)) return;
+  if (!REMOVES_CLUSTER.test(ws.command) || !(await hasMachinesLeft(ws, declared, opened.head.clusterId))) return;
+
+  await createFrom(ws, declared, opened);
+  await ws.change(({ store }) => store.change((state) => void Object.assign(state, { machines: {}, hostKeys: {} })));
+  agentCacheIn(ws.cluster().files.folder).learnManagers([], null);
+  await ensureMemberCertificate(ws, opened.own.name);
 }
 
 /** Brings the folder up to the newest revision. Returns null for an empty store, or a removed cluster. */
@@ -199,21 +256,22 @@ async function synchronize(ws: Workspace, to: string, declared: DeclaredStore | 
   const newest = await readNewest(ws, to, cached);
   if (newest === null) return null;
 
-  const { head } = newest;
+  const { head, isFork } = newest;
   if (head.movedTo !== null) {
-    if (head.movedTo === 'off' && head.signer === cached?.signer) leaveStore(ws);
-    throw movedError(to, head.movedTo);
+    if (head.movedTo === 'off' && head.signer === cached?.signer && !isFork) leaveStore(ws);
+    throw movedError(to, head.movedTo, declared?.file.name);
   }
 
   const own = await ownMember(ws, head.members);
   const keys = await decryptPart(own.role === 'reader' ? (head.readers[own.name] ?? '') : head.keys, own);
   const opened = { head, own, keys };
   if (head.signer !== cached?.signer) {
-    if (declared === null) throw new BeltError('refused', `${newest.path} can only be verified with the cluster file`);
-    await requireTrusted(ws, declared, { ...opened, revision: head, path: newest.path });
+    if (declared === null) throw new BeltError('refused', `${head.path} can only be verified with the cluster file`);
+    await requireTrusted(ws, declared, { ...opened, revision: head, path: head.path });
   }
   if (head.isRemoved) {
     acceptRemoval(ws, opened);
+    await reopenForRemoval(ws, declared, opened);
     return null;
   }
 
@@ -223,22 +281,55 @@ async function synchronize(ws: Workspace, to: string, declared: DeclaredStore | 
   if (isNew && declared !== null) await createFrom(ws, declared, opened);
 
   const hasKeys = keysDigest(readBundle(files.folder, KEY_FILES)) === cached?.synced.keys;
-  if (head.revision === cached?.revision && hasKeys) return opened;
+  if (head.hash === cached?.hash && cached.isMerged && hasKeys) return opened;
 
-  const pending = isNew ? null : await updateFrom(ws, opened, cached);
-  const synced = {
-    ...(pending ?? locationDigests(folderLocation(ws))),
-    keys: keysDigest(readBundle(files.folder, KEY_FILES)),
-  };
-  writeStoreFile(files, { ...head, to, synced });
+  let digests = locationDigests(folderLocation(ws));
+  if (!isNew) {
+    const incoming = { ...opened, to, isFork, stored: decodeLocation(await decryptPart(head.location, own)) };
+    await requireNewer(ws, incoming, cached);
+    digests = await updateFrom(ws, incoming, cached);
+  }
+
+  ws.unsaved.unusableStore = undefined;
+  const synced = { ...digests, keys: keysDigest(readBundle(files.folder, KEY_FILES)) };
+  writeStoreFile(files, { ...head, to, isMerged: true, synced });
   if (keys.has('ssh_key.pub')) ws.consents.add([clusterClaim(head.cluster, keys.get('ssh_key.pub')?.trim() ?? '')]);
   return opened;
 }
 
-/** With every operator's voucher in the store, the others still trust it after any one of them has left. */
-async function vouch(ws: Workspace, { head, own }: Opened): Promise<void> {
-  if (own.role === 'operator' && !hasVouchedForAll(head, own))
-    await changeStore(ws, {}, STORE_WAIT_MS.optional).catch(failureIn);
+/** Reads the store again, for a command that has waited for its lease. */
+export async function catchUp(ws: Workspace): Promise<void> {
+  const cached = readStoreFile(ws.cluster().files);
+  if (cached !== null) await oneAtATime(() => synchronize(ws, cached.to, null));
+}
+
+/** Gives the store the cluster's current backup key, if only this folder has it. */
+async function returnBackupKey(ws: Workspace, stored: Bundle): Promise<void> {
+  const { folder, backupKey } = ws.cluster().files;
+  const local = readBundle(folder, ['backup.key']);
+  const text = local.get('backup.key');
+  if (text === undefined || text === stored.get('backup.key')) return;
+
+  const { facts } = readFactsCache(ws);
+  if ((await hasBackupKey(local, facts)) && !(await hasBackupKey(stored, facts)))
+    await changeStore(ws, { keys: { [backupKey]: text } }, STORE_WAIT_MS.optional).catch(failureIn);
+}
+
+/**
+ * Gives an operator's folder a certificate, and the store what it lacks of this operator. With every operator's voucher
+ * in the store, the others still trust it after any one of them has left. The next command repeats a failed write.
+ */
+async function signIn(ws: Workspace, { head, own, keys }: Opened): Promise<void> {
+  const part = Object.hasOwn(head.operators, own.name) ? head.operators[own.name] : undefined;
+  const stored = part === undefined ? null : await decryptPart(part, own);
+  await ensureMemberCertificate(ws, own.name, stored);
+  await returnBackupKey(ws, keys);
+
+  const certificate = certificateToStore(ws, own.name, stored);
+  if (certificate === undefined && hasVouchedForAll(head, own)) return;
+
+  await askManagers(ws);
+  await changeStore(ws, { certificate }, STORE_WAIT_MS.optional).catch(failureIn);
 }
 
 function warnOfPendingRemoval(ws: Workspace, { head }: Opened, declared: DeclaredStore | null): void {
@@ -264,6 +355,7 @@ async function useCache(ws: Workspace, to: string, failure: BeltError): Promise<
 
   const instead = exists ? "belt uses this folder's copy of the keys" : 'belt continues without it';
   ws.tell('store_problem', `Failed to open the store ${to}, so ${instead}: ${failure.message}`);
+  if (cached === null || failure.reason === ROLLED_BACK) ws.unsaved.unusableStore = failure;
   if (cached === null) return;
 
   const own = await ownMember(ws, cached.members).catch(failureIn);
@@ -297,9 +389,22 @@ export async function open(base: Workspace, found: FileInFolder | null): Promise
   if (isBeltError(opened)) return useCache(ws, to, opened);
   if (opened === null) return;
 
-  if (opened.own.role === 'operator') await ensureMemberCertificate(ws, opened.own.name);
-  await vouch(ws, opened);
+  if (opened.own.role === 'operator') await signIn(ws, opened);
   warnOfPendingRemoval(ws, opened, declared);
+}
+
+/** A backup may name a store that the cluster has left since. */
+async function followMoves(
+  ws: Workspace,
+  first: string,
+  folder: string,
+): Promise<{ readonly to: string; readonly newest: Newest | BeltError | null }> {
+  for (let to = first, moves = 0; ; moves += 1) {
+    const newest = await readNewest(ws, to, null).catch(failureIn);
+    const movedTo = isBeltError(newest) ? null : (newest?.head.movedTo ?? null);
+    if (movedTo === null || movedTo === 'off' || moves === MOVES_MAX) return { to, newest };
+    to = resolveStore(movedTo, folder);
+  }
 }
 
 /**
@@ -313,8 +418,8 @@ export async function openShared(ws: Workspace, identities: Identities | null): 
   if (identities !== null) addIdentities(ws, identities);
   const folder = path.dirname(ws.home.folder);
   const file = { name: "the backup's members", content: '' };
-  const declared = { file, folder, to: resolveStore(shared.to, folder), members: shared.members };
-  const newest = await readNewest(ws, declared.to, null).catch(failureIn);
+  const { to, newest } = await followMoves(ws, resolveStore(shared.to, folder), folder);
+  const declared = { file, folder, to, members: shared.members };
   const head = isBeltError(newest) ? undefined : newest?.head;
   // The restore of a removed cluster starts over, and its next apply fills the store.
   if (newest === null || head?.isRemoved || (head && head.clusterId !== ws.cluster().tag.clusterId)) return;
@@ -335,9 +440,5 @@ export async function openShared(ws: Workspace, identities: Identities | null): 
       },
     );
   ws.tell('store_problem', `Failed to open the store ${declared.to}, so belt uses the keys in the backup: ${reason}`);
-}
-
-/** Makes the folder the only place of its keys again. The store keeps its revisions. */
-export function leaveStore(ws: Workspace): void {
-  rmSync(ws.cluster().files.storeCache, { force: true });
+  if (isBeltError(opened) && head?.movedTo !== 'off') ws.unsaved.unusableStore = opened;
 }

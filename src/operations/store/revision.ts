@@ -11,6 +11,7 @@ import {
   createPublicKey,
   diffieHellman,
   generateKeyPairSync,
+  hash,
   hkdfSync,
   sign,
   verify,
@@ -27,6 +28,8 @@ const Encrypted = v.pipe(v.string(), v.base64());
 
 const Revision = v.object({
   ...STORE_HEADER,
+  /** The SHA-256 of the revision before this one. Null in a store's first revision, and in those of belt 0.9. */
+  previous: v.optional(v.nullable(v.string()), null),
   cluster: v.string(),
   clusterId: v.pipe(v.string(), v.regex(/^[0-9a-f]{32}$/)),
   /** The cluster was destroyed or detached. Its keys stay, because they open its backups. */
@@ -43,8 +46,19 @@ const Revision = v.object({
   location: Encrypted,
   /** A bundle with a certificate for each reader, by name. */
   readers: v.record(v.string(), Encrypted),
+  /** The same for the operators, so that the number of certificates does not grow with their checkouts. */
+  operators: v.optional(v.record(v.string(), Encrypted), {}),
 });
 export type Revision = Readonly<v.InferOutput<typeof Revision>>;
+
+/** A revision as it was read from a store. */
+export interface Head extends Revision {
+  readonly hash: string;
+  /** The version of its format. */
+  readonly format: number;
+}
+
+export const hashOf = (text: string | Buffer): string => hash('sha256', text);
 
 const Signed = v.object({ version: v.picklist([1, 2]), content: v.unknown(), signature: Encrypted });
 
@@ -59,7 +73,8 @@ export const newSigningKey = (): string =>
 
 export const signerOf = (signingKey: string): string => createPublicKey(signingKey).export({ format: 'jwk' }).x ?? '';
 
-export function encodeRevision(content: Revision, signingKey: string): Buffer {
+export function encodeRevision(revision: Revision, signingKey: string): Buffer {
+  const content = v.parse(Revision, revision);
   const signature = sign(null, Buffer.from(JSON.stringify(content)), signingKey).toString('base64');
   return Buffer.from(`${JSON.stringify({ version: 2, content, signature })}\n`);
 }
@@ -72,7 +87,7 @@ function isSigned({ content, signature }: v.InferOutput<typeof Signed>, signer: 
 }
 
 /** Checks the signature, but not whose it is. Throws `state_damaged` and `state_newer`. */
-export function decodeRevision(text: string, file: string, expected: Pick<Revision, 'cluster' | 'revision'>): Revision {
+export function decodeRevision(text: string, file: string, expected: Pick<Revision, 'cluster' | 'revision'>): Head {
   refuseNewerJson(text, 2, file);
   const damaged = (why: string): BeltError =>
     new BeltError('state_damaged', `${file} ${why}`, {
@@ -88,8 +103,8 @@ export function decodeRevision(text: string, file: string, expected: Pick<Revisi
   if (cluster !== expected.cluster || revision !== expected.revision)
     throw damaged(`is a copy of revision ${revision} of cluster ${cluster}`);
 
-  if (signed.output.version === 2) return parsed.output;
-  return { ...parsed.output, unlisted: unlistedAmong(parsed.output.members) };
+  const head = { ...parsed.output, hash: hashOf(text), format: signed.output.version };
+  return head.format === 1 ? { ...head, unlisted: unlistedAmong(head.members) } : head;
 }
 
 const coordinate = (ageKey: string): string =>
@@ -110,6 +125,17 @@ function voucherCode(own: MemberKey, { cluster, signer }: Subject, by: string, t
 
   const statement = `belt-store-voucher ${cluster} ${signer} ${by} ${to}`;
   return Buffer.from(hkdfSync('sha256', secret, '', statement, 32)).toString('base64url');
+}
+
+/** Whether a secret can be shared with this public key. A few values, such as all zeros, give the same one to everybody. */
+export function isUsableKey(recipient: string): boolean {
+  try {
+    const publicKey = createPublicKey({ key: { kty: 'OKP', crv: 'X25519', x: coordinate(recipient) }, format: 'jwk' });
+    diffieHellman({ privateKey: generateKeyPairSync('x25519').privateKey, publicKey });
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 type Vouched = Subject & Pick<Revision, 'members' | 'vouchers'>;

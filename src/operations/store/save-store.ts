@@ -1,33 +1,24 @@
-/** Every write to a cluster's store. Each builds on the newest revision, and starts over if another writer came first. */
-import { hash } from 'node:crypto';
-import { rmSync } from 'node:fs';
+/** Appends to a folder's own store. Each write builds on the newest revision, and starts over if another writer came first. */
 import path from 'node:path';
 import pLimit from 'p-limit';
 
-import { loadAuthority, signKey } from '../../certs/authority.ts';
-import { newKey } from '../../certs/csr.ts';
-import { splitPem } from '../../certs/identity.ts';
-import { AUTHORITY_LIFETIME_MS } from '../../certs/profiles.ts';
-import { BeltError, cmd, failureIn } from '../../errors.ts';
-import { allKeys, certificateName, type Members, operatorKeys } from '../../planning/members/members.ts';
+import { BeltError, failureIn } from '../../errors.ts';
+import { type Facts, newestFacts } from '../../planning/facts/fact.ts';
+import { certificateName, endedCertificates, type Members } from '../../planning/members/members.ts';
 import type { Removal } from '../../schemas/key-store.ts';
 import { readStoreFile, type StoreFile, writeStoreFile } from '../../state/store-file.ts';
-import { CA_PASSPHRASE } from '../../workspace/new-cluster.ts';
-import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { noteFacts } from '../../workspace/facts/publish.ts';
 import type { KeyChanges } from '../../workspace/key-store-port.ts';
+import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { STORE_FACT, storeIn } from '../../workspace/write-keys.ts';
 import { noteUnrecorded } from '../certs/unrecorded.ts';
-import { type Bundle, KEY_FILES, readBundle, replaceInFolder } from '../keys/bundle.ts';
-import {
-  decodeLocation,
-  encodeLocation,
-  folderLocation,
-  type Location,
-  locationDigests,
-  mergeLocations,
-  storedPart,
-} from './location.ts';
+import { type Bundle, readBundle, replaceInFolder } from '../keys/bundle.ts';
+import { encryptDraft, keysDigest, SIGNING_KEY, withFacts } from './draft.ts';
 import { describeIssued, rootsIn, stillValid, withLeavers } from './issued.ts';
-import { newSigningKey, type Revision, signerOf, withVoucher } from './revision.ts';
+import { decodeLocation, folderLocation, generationOf, type Location, locationDigests } from './location.ts';
+import { mergeLocations } from './merge-locations.ts';
+import { askManagers, findOutdated, type Holdings, type Outdated, otherStore } from './outdated.ts';
+import { type Head, newSigningKey, type Revision, signerOf, withVoucher } from './revision.ts';
 import {
   decryptPart,
   encryptPart,
@@ -37,17 +28,17 @@ import {
   type StoreClient,
   withStore,
 } from './store-client.ts';
-
-const SIGNING_KEY = 'store.key';
+import {
+  changedMeanwhile,
+  lostRevision,
+  movedError,
+  otherStoreError,
+  removedMeanwhile,
+  rolledBack,
+} from './store-errors.ts';
 
 /** A command also uploads in the background, and its writes share `store.json`. */
 export const oneAtATime = pLimit(1);
-
-export const keysDigest = (keys: Bundle): string =>
-  hash('sha256', JSON.stringify(KEY_FILES.map((name) => keys.get(name) ?? null)));
-
-export const publicKeysDigest = (keys: Bundle): string =>
-  hash('sha256', JSON.stringify([keys.get('ca.crt')?.trim(), keys.get('ssh_key.pub')?.trim()]));
 
 /** What a new revision changes, apart from the location. */
 export interface StoreChange {
@@ -60,58 +51,14 @@ export interface StoreChange {
   readonly revoked?: readonly string[];
   /** The names of unlisted readers whose certificates the managers have recorded. */
   readonly recorded?: readonly string[];
-  readonly isRemoved?: boolean;
-  readonly movedTo?: string;
+  /** The former stores that are closed now. */
+  readonly closed?: readonly string[];
+  /** The writer's certificate and its key, for their other checkouts. */
+  readonly certificate?: Bundle | undefined;
 }
 
 const changesKeys = ({ keys, members, removal, recorded }: StoreChange): boolean =>
   [keys, members, removal, recorded].some((part) => part !== undefined);
-
-/** A pipeline's reader must work however long no operator runs a command, so the certificate lasts as long as its CA. */
-function issueReader(ws: WorkspaceView, keys: Bundle, name: string): Bundle {
-  const roots = keys.get('ca.crt') ?? '';
-  const [root = ''] = splitPem(roots);
-  const authority = loadAuthority(root, keys.get('ca.key') ?? '', ws.ports.env[CA_PASSPHRASE] || undefined);
-  const { pem, publicKey } = newKey();
-
-  const role = 'reader';
-  const identity = { cluster: authority.cluster, role, name: certificateName(name, { role }) } as const;
-  const options = { nowMs: ws.ports.now(), lifetimeMs: AUTHORITY_LIFETIME_MS };
-  const { certificate } = signKey(authority, publicKey, identity, options);
-  return new Map(Object.entries({ 'ca.crt': roots, 'operator.key': pem, 'operator.crt': certificate }));
-}
-
-interface Draft {
-  readonly members: Members;
-  readonly keys: Bundle;
-  readonly location: Location;
-  /** The readers' bundles that stay valid. */
-  readonly readers: Revision['readers'];
-}
-
-type Parts = Pick<Revision, 'keys' | 'location' | 'readers' | 'publicKeys'>;
-
-/** Encrypts the draft, with a new certificate for each reader who has none. */
-async function encryptDraft(ws: WorkspaceView, draft: Draft): Promise<{ parts: Parts; certificates: string[] }> {
-  const { members, keys, location } = draft;
-  const readers = { ...draft.readers };
-  const certificates: string[] = [];
-
-  for (const [name, { key, role }] of Object.entries(members)) {
-    if (role !== 'reader' || readers[name] !== undefined) continue;
-    const bundle = issueReader(ws, keys, name);
-    readers[name] = await encryptPart(ws, bundle, [key]);
-    certificates.push(bundle.get('operator.crt') ?? '');
-  }
-
-  const parts = {
-    keys: await encryptPart(ws, keys, operatorKeys(members)),
-    location: await encryptPart(ws, encodeLocation(storedPart(location)), allKeys(members)),
-    readers,
-    publicKeys: publicKeysDigest(keys),
-  };
-  return { parts, certificates };
-}
 
 function withChanges(keys: Bundle, { keys: changes = {}, resigns }: StoreChange): Bundle {
   const changed = new Map(keys);
@@ -123,66 +70,91 @@ function withChanges(keys: Bundle, { keys: changes = {}, resigns }: StoreChange)
   return changed;
 }
 
-/** Whether the store lacks a revision that the folder has had. */
-export const isBehind = (head: Revision | null, cached: StoreFile): boolean =>
-  head === null || head.revision < cached.revision || head.keyRevision < cached.keyRevision;
-
-export const rolledBack = ({ to, revision }: StoreFile): BeltError =>
-  new BeltError('refused', `The store ${to} has lost revision ${revision}, which this folder has`, {
-    hint: { commands: [cmd`belt apply`], text: 'That writes the store again from this folder.' },
-  });
-
-export const movedError = (from: string, to: string): BeltError =>
-  new BeltError(
-    'failed',
-    to === 'off' ? `The store ${from} is no longer used` : `The store has moved from ${from} to ${to}`,
-    {
-      hint: 'Get the current cluster file.',
-    },
-  );
-
-const changedMeanwhile = ({ to }: StoreFile): BeltError =>
-  new BeltError('refused', `Another member has changed the keys in ${to} since this command began`, {
-    hint: { rerun: true },
-  });
-
-/** The newest revision of the folder's own store. Throws unless that is open, and has the signing key that the folder trusts. */
-export async function readNewestOf(store: StoreClient, cached: StoreFile): Promise<Revision> {
+/** The newest revision of the folder's own store. Throws unless that is open, and continues what the folder has seen. */
+export async function readNewestOf(store: StoreClient, cached: StoreFile): Promise<Head> {
   const head = await store.newest();
-  if (head === null || isBehind(head, cached)) throw rolledBack(cached);
+  if (head === null || !(await store.descends(head, cached))) throw lostRevision(cached.to, cached.revision);
   if (head.movedTo !== null) throw movedError(cached.to, head.movedTo);
-  if (head.signer !== cached.signer || head.isRemoved) throw changedMeanwhile(cached);
+  if (head.isRemoved) throw removedMeanwhile(head.cluster);
+  if (head.signer !== cached.signer) throw changedMeanwhile(cached.to);
   return head;
 }
 
-/** The newest revision, if this folder may build on it. */
-async function readBase(store: StoreClient, cached: StoreFile, change: StoreChange): Promise<Revision> {
-  const head = await readNewestOf(store, cached);
-  if (changesKeys(change) && head.keyRevision > cached.keyRevision) throw changedMeanwhile(cached);
-  return head;
+const FILES_OF: Readonly<Record<Outdated, RegExp | null>> = {
+  members: null,
+  'backup-key': /^backup\.key$/,
+  'ssh-keys': /^ssh_key/,
+  ca: /^ca\./,
+};
+
+const isRecovering = (own: Location, stored: Location): boolean =>
+  own.restore !== null || stored.restore !== null || generationOf(own) > generationOf(stored);
+
+/** The newest revision, decrypted. */
+interface Base extends Holdings {
+  readonly to: string;
+  readonly stored: Location;
 }
 
-/** What to upload: the folder's view, with whatever other members have stored since the folder read the store. */
-async function mergedLocation(
-  own: Location,
+/**
+ * Throws unless the store is the one that the cluster names, with its current members and keys. A write that replaces
+ * an outdated key repairs the store, and a recovery must always be able to store its managers.
+ */
+async function requireCurrent(ws: WorkspaceView, base: Base, own: Location, change: StoreChange): Promise<void> {
+  const facts: Facts = newestFacts(own.facts, base.stored.facts);
+  const named = otherStore(ws, base.to, facts, base.stored.facts);
+  if (named !== null) throw otherStoreError(base.to, named);
+  if (!changesKeys(change) && isRecovering(own, base.stored)) return;
+
+  const written = Object.keys(change.keys ?? {}).map((file) => path.basename(file));
+  const outdated = await findOutdated(base, facts);
+  const isRepair = outdated.some((one) => written.some((name) => FILES_OF[one]?.test(name)));
+  // A new key must not reach a former member.
+  if (outdated.includes('members') || (outdated.length > 0 && !isRepair)) throw rolledBack(base.to, outdated);
+}
+
+/** The members' certificate bundles that stay. */
+function keptBundles(head: Revision, bundles: Revision['readers'], change: StoreChange): Revision['readers'] {
+  const ended = [...endedCertificates(head.members, change.members ?? head.members), ...(change.revoked ?? [])];
+  const staying = Object.entries(head.members).filter(([name, one]) => !ended.includes(certificateName(name, one)));
+  return Object.fromEntries(Object.entries(bundles).filter(([name]) => staying.some(([kept]) => kept === name)));
+}
+
+async function operatorBundles(
+  ws: WorkspaceView,
   head: Revision,
-  cached: StoreFile,
-  member: OwnMember,
-  nowMs: number,
-): Promise<Location> {
-  if (head.revision === cached.revision) return own;
-
-  const stored = decodeLocation(await decryptPart(head.location, member));
-  const hasNews = locationDigests(own).managers !== cached.synced.managers;
-  return hasNews ? mergeLocations(own, stored, nowMs) : mergeLocations(stored, own, nowMs);
+  change: StoreChange,
+  { name, recipient }: OwnMember,
+): Promise<Revision['operators']> {
+  const kept = keptBundles(head, head.operators, change);
+  if (change.certificate === undefined) return kept;
+  return { ...kept, [name]: await encryptPart(ws, change.certificate, [recipient]) };
 }
 
-function keptReaders(head: Revision, { members = head.members, revoked = [] }: StoreChange): Revision['readers'] {
-  const isKept = (name: string): boolean =>
-    members[name]?.role === 'reader' &&
-    members[name].key === head.members[name]?.key &&
-    !revoked.includes(certificateName(name, members[name]));
-  return Object.fromEntries(Object.entries(head.readers).filter(([name]) => isKept(name)));
+/** The lists of the certificates that are handed out after the change. */
+function certificateLists(
+  head: Revision,
+  change: StoreChange,
+  { before, keys, added, nowMs }: { before: Bundle; keys: Bundle; added: readonly string[]; nowMs: number },
+): Pick<Revision, 'issued' | 'unlisted'> {
+  const unrevoked = head.issued.filter(({ name }) => !change.revoked?.includes(name));
+  const issued = stillValid([...unrevoked, ...added.map(describeIssued)], keys, nowMs);
+
+  const hasDroppedRoot = rootsIn(before).some((root) => !rootsIn(keys).includes(root));
+  const unrecorded = head.unlisted.filter(({ name }) => !change.recorded?.includes(name));
+  return { issued, unlisted: hasDroppedRoot ? [] : withLeavers(unrecorded, change.removal?.certificates) };
+}
+
+/** What the folder and the store agree on after an upload. A part in which the store has prevailed stays as it was. */
+function agreedAfter(cached: StoreFile, own: Location, uploaded: Location): StoreFile['synced'] {
+  const mine = locationDigests(own);
+  const stored = locationDigests(uploaded);
+  return {
+    keys: cached.synced.keys,
+    location: mine.location,
+    managers: mine.managers === stored.managers ? mine.managers : cached.synced.managers,
+    restore: mine.restore === stored.restore ? mine.restore : cached.synced.restore,
+  };
 }
 
 /** False if another writer came first. */
@@ -192,58 +164,68 @@ async function tryAppending(
   cached: StoreFile,
   change: StoreChange,
 ): Promise<boolean> {
-  const head = await readBase(store, cached, change);
+  // The facts are read first. A key that they name is then in the store, unless that was rolled back.
+  const own = folderLocation(ws);
+  const head = await readNewestOf(store, cached);
+  const hasTheseKeys = head.keyRevision === cached.keyRevision;
+  if (changesKeys(change) && !hasTheseKeys) throw changedMeanwhile(cached.to);
+
   const member = await ownMember(ws, head.members);
   if (member.role !== 'operator') throw new BeltError('forbidden', `Member ${member.name} can only read the store`);
 
-  const { members = head.members, removal = head.removal, isRemoved = false, movedTo = null } = change;
   const before = await decryptPart(head.keys, member);
-  const keys = withChanges(before, change);
-  const own = folderLocation(ws);
-  const location = await mergedLocation(own, head, cached, member, ws.ports.now());
-  const readers = before.get('ca.crt') === keys.get('ca.crt') ? keptReaders(head, change) : {};
-  const { parts, certificates } = await encryptDraft(ws, { members, keys, location, readers });
+  const stored = decodeLocation(await decryptPart(head.location, member));
+  await requireCurrent(ws, { to: cached.to, keys: before, members: head.members, stored }, own, change);
 
-  const unrevoked = head.issued.filter(({ name }) => !change.revoked?.includes(name));
-  const unrecorded = head.unlisted.filter(({ name }) => !change.recorded?.includes(name));
-  const hasDroppedRoot = rootsIn(before).some((root) => !rootsIn(keys).includes(root));
+  const nowMs = ws.ports.now();
+  const isMerged = cached.isMerged && head.hash === cached.hash;
+  const merged = isMerged ? own : mergeLocations({ own, stored, base: cached.synced, nowMs });
+  const { members = head.members, removal = head.removal } = change;
+  const facts = change.members && { [STORE_FACT]: { to: storeIn(merged.facts)?.to ?? cached.to, members } };
+  const location = withFacts(ws, merged, facts ?? {}, member);
+
+  const keys = withChanges(before, change);
+  const readers = before.get('ca.crt') === keys.get('ca.crt') ? keptBundles(head, head.readers, change) : {};
+  const { parts, certificates } = await encryptDraft(ws, { members, keys, location, readers });
+  const added = [...certificates, change.certificate?.get('operator.crt') ?? []].flat();
 
   const signingKey = keys.get(SIGNING_KEY) ?? '';
   const header = {
-    revision: head.revision + 1,
     keyRevision: head.keyRevision + Number(changesKeys(change)),
     signer: signerOf(signingKey),
     members,
     removal,
-    issued: stillValid([...unrevoked, ...certificates.map(describeIssued)], keys, ws.ports.now()),
-    unlisted: hasDroppedRoot ? [] : withLeavers(unrecorded, removal?.certificates),
+    ...certificateLists(head, change, { before, keys, added, nowMs }),
+    unclosed: head.unclosed.filter((former) => !change.closed?.includes(former)),
   };
-  const next = { ...head, ...header, ...parts, isRemoved, movedTo, vouchers: change.resigns ? {} : head.vouchers };
-  if (!(await store.append({ ...next, vouchers: withVoucher(next, member) }, signingKey))) return false;
-  if (movedTo !== null) return true;
+  const operators = await operatorBundles(ws, head, change, member);
+  const next = { ...head, ...header, ...parts, operators, vouchers: change.resigns ? {} : head.vouchers };
+  const anchor = await store.append(head, { ...next, vouchers: withVoucher(next, member) }, signingKey);
+  if (anchor === null) return false;
 
   const { files } = ws.cluster();
   noteUnrecorded(files, certificates);
   if (change.resigns) replaceInFolder(files.folder, SIGNING_KEY, signingKey);
 
   // The next command must still read what other members have stored in between.
-  const revision = head.revision === cached.revision ? next.revision : cached.revision;
-  const hasTheseKeys = head.keyRevision === cached.keyRevision;
-  const synced = { ...locationDigests(own), keys: hasTheseKeys ? keysDigest(keys) : cached.synced.keys };
-  writeStoreFile(files, { ...cached, ...(hasTheseKeys && header), revision, synced });
+  const synced = { ...agreedAfter(cached, own, merged), ...(hasTheseKeys && { keys: keysDigest(keys) }) };
+  writeStoreFile(files, { ...cached, ...(hasTheseKeys && header), ...anchor, isMerged, synced });
+  if (facts !== undefined) noteFacts(ws, facts);
   return true;
 }
 
 /** Appends a revision. Does nothing for a folder without a store. */
-export function changeStore(ws: WorkspaceView, change: StoreChange, waitMs: number): Promise<void> {
-  return oneAtATime(async () => {
-    const cached = readStoreFile(ws.cluster().files);
+export async function changeStore(ws: WorkspaceView, change: StoreChange, waitMs: number): Promise<void> {
+  const { files } = ws.cluster();
+  if (readStoreFile(files) !== null && changesKeys(change)) await askManagers(ws);
+
+  await oneAtATime(async () => {
+    const cached = readStoreFile(files);
     if (cached === null) return;
 
     await withStore(ws, cached.to, waitMs, async (store) => {
       while (!(await tryAppending(ws, store, cached, change))) ws.signal.throwIfAborted();
     });
-    if (change.isRemoved) rmSync(ws.cluster().files.storeCache);
   });
 }
 
@@ -266,74 +248,4 @@ export async function uploadLocation(ws: WorkspaceView): Promise<BeltError | und
   if (locationDigests(folderLocation(ws)).location === cached.synced.location) return;
 
   return (await changeStore(ws, {}, STORE_WAIT_MS.optional).catch(failureIn)) ?? undefined;
-}
-
-export async function updateStore(ws: WorkspaceView): Promise<void> {
-  const failure = await uploadLocation(ws);
-  if (failure === undefined || ws.signal.aborted) return;
-
-  ws.tell(
-    'store_problem',
-    `Failed to update the store: ${failure.message}. The next command of a member that reaches both the store and the managers updates it.`,
-  );
-}
-
-/** Marks the cluster as removed, so that other folders stop using it. The cluster is gone, so a failure only warns. */
-export async function closeStore(ws: WorkspaceView): Promise<void> {
-  const failure = await changeStore(ws, { isRemoved: true }, STORE_WAIT_MS.required).catch(failureIn);
-  if (failure !== undefined)
-    ws.tell('store_problem', `Failed to mark the cluster as removed in its store: ${failure.message}`);
-}
-
-/** Keeps old checkouts from using the keys in a former store. That store may be gone, so a failure only warns. */
-export async function markMoved(ws: WorkspaceView, former: StoreFile, movedTo: string): Promise<void> {
-  const mark = async (store: StoreClient): Promise<void> => {
-    while (!(await tryAppending(ws, store, former, { movedTo }))) ws.signal.throwIfAborted();
-  };
-  const failure = await oneAtATime(() => withStore(ws, former.to, STORE_WAIT_MS.optional, mark)).catch(failureIn);
-  if (failure !== undefined) ws.tell('store_problem', `Failed to mark the former store as unused: ${failure.message}`);
-}
-
-export type Team = Pick<Revision, 'members' | 'removal' | 'issued' | 'unlisted'>;
-
-/** Writes the folder's keys into a store that is empty, has lost revisions, or only has a removed cluster. */
-export function fillStore(ws: WorkspaceView, to: string, team: Team): Promise<void> {
-  const { members, removal } = team;
-  const fill = async (store: StoreClient): Promise<void> => {
-    const { files, tag } = ws.cluster();
-    const cached = readStoreFile(files);
-    const member = await ownMember(ws, members);
-    const head = await store.newest();
-    const isTaken = (): BeltError =>
-      new BeltError('refused', `The store ${to} already has a cluster ${tag.cluster}`, {
-        hint: `Rerun the command if another member has just created it. To replace it, delete belt-store/${tag.cluster} there.`,
-      });
-
-    const isUnused = head === null || head.isRemoved || head.movedTo !== null;
-    const isFree = isUnused || (cached?.to === to && isBehind(head, cached));
-    if (!isFree) throw isTaken();
-    await store.requireExclusiveWrites();
-
-    const keys = withChanges(readBundle(files.folder, KEY_FILES), { resigns: true });
-    const location = folderLocation(ws);
-    const { parts, certificates } = await encryptDraft(ws, { members, keys, location, readers: {} });
-
-    const signingKey = keys.get(SIGNING_KEY) ?? '';
-    const header = {
-      revision: Math.max(head?.revision ?? 0, cached?.revision ?? 0) + 1,
-      keyRevision: Math.max(head?.keyRevision ?? 0, cached?.keyRevision ?? 0) + 1,
-      signer: signerOf(signingKey),
-      members,
-      removal,
-      issued: stillValid([...team.issued, ...certificates.map(describeIssued)], keys, ws.ports.now()),
-      unlisted: withLeavers(team.unlisted, removal?.certificates),
-    };
-    const first = { ...tag, ...header, ...parts, isRemoved: false, movedTo: null, vouchers: {} };
-    if (!(await store.append({ ...first, vouchers: withVoucher(first, member) }, signingKey))) throw isTaken();
-
-    noteUnrecorded(files, certificates);
-    replaceInFolder(files.folder, SIGNING_KEY, signingKey);
-    writeStoreFile(files, { to, ...header, synced: { ...locationDigests(location), keys: keysDigest(keys) } });
-  };
-  return oneAtATime(() => withStore(ws, to, STORE_WAIT_MS.required, fill));
 }

@@ -21,16 +21,20 @@ import { isVouchedFor, type MemberKey, type Revision } from './revision.ts';
 const ASKED_MAX = 10;
 const WAIT_MS = { list: 10_000, handshake: 5_000 } as const;
 
-/** The machines that the file's clouds list under the cluster's name. Nothing from the store selects them. */
-async function listByName(base: Workspace, { file }: DeclaredStore): Promise<Machine[]> {
+/** The machines that the file's clouds list under the cluster's name. */
+async function listByName(base: Workspace, { file }: DeclaredStore, clusterId: string | null): Promise<Machine[]> {
   const ws = base.with({ declared: configOf(file) }, { signal: within(WAIT_MS.list, base.signal) });
   const { groups } = readClusterFile(file, await ws.blocks());
   const clouds = declaredDrivers(groups, (await ws.settings()).driver).filter((name) => name !== HOSTS_DRIVER);
 
-  const listed = await gather(await ws.drivers(clouds), ASKED_MAX, (driver) =>
-    driver.list({ cluster: ws.clusterName, clusterId: null }, ws.signal),
+  return gather(await ws.drivers(clouds), ASKED_MAX, (driver) =>
+    driver.list({ cluster: ws.clusterName, clusterId }, ws.signal),
   );
-  return listed.filter(({ status }) => status !== 'off');
+}
+
+/** Whether a cloud still has machines of a removed cluster. Throws if one cannot be asked. */
+export async function hasMachinesLeft(ws: Workspace, declared: DeclaredStore, clusterId: string): Promise<boolean> {
+  return (await listByName(ws, declared, clusterId)).length > 0;
 }
 
 /** Whether one of the roots has signed the certificate of the machine's agent. Null if the agent does not answer. */
@@ -72,7 +76,9 @@ function provenRoots(ws: Workspace, keys: Bundle): string[] {
 
 /** Whether the cluster's machines use the bundle's CA. Null if none can be asked. */
 async function machinesUseAuthority(ws: Workspace, declared: DeclaredStore, keys: Bundle): Promise<boolean | null> {
-  const machines = await listByName(ws, declared).catch((error: unknown) => failureIn(error) && []);
+  // Nothing from the store selects the machines.
+  const listed = await listByName(ws, declared, null).catch((error: unknown) => failureIn(error) && []);
+  const machines = listed.filter(({ status }) => status !== 'off');
   const roots = provenRoots(ws, keys);
   const answers = await gather(machines.slice(0, ASKED_MAX), ASKED_MAX, async (one) => [
     await isSignedBy(one, roots, ws.signal),

@@ -10,6 +10,7 @@ export const StoreEntry = v.pipe(
     /^(s3:\/\/[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](\/[\w./-]*)?|(?![\w+]+:|~)\P{Cc}{1,1000})$/u,
     'must be s3://BUCKET/PREFIX, the path of a directory (without ~), or off',
   ),
+  v.check((entry) => !/AGE-SECRET-KEY-/i.test(entry), 'must not be a secret key'),
   v.description("Bucket (s3://BUCKET/PREFIX) or directory that stores the cluster's keys for its members, or off"),
 );
 

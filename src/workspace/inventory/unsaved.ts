@@ -1,4 +1,5 @@
 /** What a command has learned about machines but has not stored, because its folder is locked or read-only. */
+import type { BeltError } from '../../errors.ts';
 import type { ClusterState } from '../../state/state.ts';
 
 type Edit = (state: ClusterState) => void;
@@ -9,6 +10,10 @@ const EDITS_MAX = 100;
 export class UnsavedChanges {
   /** The command has changed an access setting, which the backup destination has yet to learn. */
   hasAccessChange = false;
+  /** The command has begun to change the cluster, so it has only finished once the store knows the result. */
+  hasChangedCluster = false;
+  /** Why the command runs without the cluster's store, or with one that would mislead a new checkout. */
+  unusableStore: BeltError | undefined;
   readonly #edits = new Map<string, Edit[]>();
   #views = new WeakMap<ClusterState, ClusterState>();
 

@@ -13,10 +13,13 @@ import { quorumOf } from './membership.ts';
 import { LOG_PREFIX } from './logs.ts';
 import { checkObjectLoss } from '../grants.ts';
 
-/** `state.storeFault` is `down` or `full`. A store that is down has already used up its retries. */
+/** `state.storeFault` is `down` or `full`, and `keyStoreFault` only affects the members' store. A store that is down has already used up its retries. */
 export function simulatedBucket(io, signal) {
   const { bucket, observer, state } = io.world;
-  const faultAt = (key) => (String(key).startsWith(LOG_PREFIX) ? state.logStoreFault : state.storeFault);
+  const faultAt = (key) => {
+    if (String(key).startsWith(LOG_PREFIX)) return state.logStoreFault;
+    return (String(key).includes('/belt-store/') && state.keyStoreFault) || state.storeFault;
+  };
   const request =
     (verb, act, changes = verb !== 'read') =>
     async (...args) => {
@@ -43,6 +46,7 @@ export function simulatedBucket(io, signal) {
       if (key in bucket) return false;
       bucket[key] = Buffer.from(body).toString('latin1');
       state.storedAt[key] = clock.now;
+      io.world.failIfBroken(`bucket reply ${key}`, ({ message }) => new BeltError('failed', message));
       return true;
     }),
     remove: request('remove', (key) => {
@@ -50,6 +54,10 @@ export function simulatedBucket(io, signal) {
       io.world.partition?.rules.checkRemoval(io.process, key);
       delete bucket[key];
       observer.backups.removed(io.process);
+    }),
+    first: request('read', (prefix, isWanted) => {
+      const keys = Object.keys(bucket).filter((key) => key.startsWith(prefix));
+      return keys.sort().find(isWanted) ?? null;
     }),
     objects: request('read', (prefix, isRecursive) => {
       const keys = Object.keys(bucket).filter((key) => key.startsWith(prefix));
