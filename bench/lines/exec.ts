@@ -53,6 +53,7 @@ export async function compareExec({ hosts, rounds, concurrency, programs }: Exec
   const psshFlags = ['-p', String(concurrency), '-t', '120', '-h', 'hosts', ...pssh];
   const variants: Readonly<Record<string, readonly string[]>> = {
     belt: exec,
+    'belt, access': belt('access'),
     ssh: ['sh', '-c', `for host in $(head -n ${SEQUENTIAL_HOSTS} hosts); do ssh -n ${ssh} $host true; done`],
     pssh: ['parallel-ssh', ...psshFlags, 'true'],
     'pssh, belt’s key exchange': ['parallel-ssh', ...psshFlags, '-O', 'KexAlgorithms=curve25519-sha256', 'true'],

@@ -25,7 +25,7 @@ class History {
 
   constructor(team, random, hasStore) {
     const bucket = { bucket: 'backups', endpoint: team.proxy.url, region: 'us-east-1' };
-    const objects = new ObjectStore(bucket, { key: async () => KEY, signal: new AbortController().signal });
+    const objects = new ObjectStore(bucket, KEY, new AbortController().signal);
     Object.assign(this, { team, random, hasStore, checkout: team.checkout('admin') });
     this.holder = new FormerHolder(path.join(team.root, 'thief'), bucketFiles(objects, 'data', DESTINATION));
   }
