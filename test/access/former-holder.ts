@@ -84,7 +84,8 @@ export class FormerHolder {
     }
 
     for (const name of ['ssh_key', 'ssh_key.new', 'ssh_key.old'])
-      if (existsSync(at(name)) && existsSync(at(`${name}.pub`))) this.addSshKey(read(at(name)), read(at(`${name}.pub`)));
+      if (existsSync(at(name)) && existsSync(at(`${name}.pub`)))
+        this.addSshKey(read(at(name)), read(at(`${name}.pub`)));
     for (const key of ageKeysIn(read(at('backup.key'))))
       this.#add('backup key', `backup key ${hmac(hmac(key, 'belt backup'), 'key id').slice(0, 16)}`, { ageKey: key });
   }
@@ -131,12 +132,16 @@ export class FormerHolder {
     const files = (await this.#bucket.list('', true)).filter(({ name }) => /\/(state|keys)\/[^/]+\.age$/.test(name));
     for (const file of files) file.bytes = await readWhole(this.#bucket, file.name, 64 * 1024 * 1024);
     const copies = files.filter(({ name }) => name.includes('/keys/'));
-    return { copies, states: files.filter((file) => !copies.includes(file)).toSorted((a, b) => a.storedAt - b.storedAt) };
+    return {
+      copies,
+      states: files.filter((file) => !copies.includes(file)).toSorted((a, b) => a.storedAt - b.storedAt),
+    };
   }
 
   async #openedBackups({ ageKey }, { copies, states }) {
     const keys = [ageKey];
-    for (const { bytes } of copies) keys.push(...ageKeysIn(Buffer.from((await decrypt(bytes, ageKey)) ?? []).toString()));
+    for (const { bytes } of copies)
+      keys.push(...ageKeysIn(Buffer.from((await decrypt(bytes, ageKey)) ?? []).toString()));
 
     const opened = [];
     for (const { name, bytes } of states)
@@ -147,7 +152,8 @@ export class FormerHolder {
   /** Records that a command has exited with 0 after it took these away. The existing backups stay readable. */
   async withdraw(credentials) {
     const earlier = (await this.#readBucket()).states.map(({ name }) => name);
-    for (const one of credentials.filter(({ isWithdrawn }) => !isWithdrawn)) Object.assign(one, { isWithdrawn: true, earlier });
+    for (const one of credentials.filter(({ isWithdrawn }) => !isWithdrawn))
+      Object.assign(one, { isWithdrawn: true, earlier });
   }
 
   /** Returns what contradicts `access`, the output of `belt access --json`. `machines` are those that run. */
@@ -171,7 +177,9 @@ export class FormerHolder {
     const opened = machines.filter((_, at) => results[at]).map(({ name }) => name);
     if (opened.length > 0 && credential.isWithdrawn) return `was withdrawn, but opens ${opened}`;
     if (opened.length > 0 && entries.length === 0) return 'works, but is not listed';
-    return opened.length === 0 && entries.some(({ status }) => status === 'active') ? 'is listed, but opens nothing' : null;
+    return opened.length === 0 && entries.some(({ status }) => status === 'active')
+      ? 'is listed, but opens nothing'
+      : null;
   }
 
   async #judgeAgeKey(credential, entries, { bucket, access }) {

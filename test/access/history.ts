@@ -148,7 +148,9 @@ export const OPERATIONS = {
     await history.check();
 
     delete team.file.members[name];
-    const command = history.random.chance(0.5) ? 'apply --yes --revert --timeout 20s' : `access lock-out ${name} --yes${timeout}`;
+    const command = history.random.chance(0.5)
+      ? 'apply --yes --revert --timeout 20s'
+      : `access lock-out ${name} --yes${timeout}`;
     await history.withdraw(command, [credential, ...holder.ofKinds(...SHARED)], fault);
     expect((await theirs.belt('swarm nodes')).code).not.toBe(0);
   },
@@ -159,7 +161,8 @@ export const OPERATIONS = {
     history.checkout = team.checkout('admin');
     const command = `backup restore ${backup.name} --from ${DESTINATION} --identity ${backup.key} --create --yes`;
     const { code, stderr } = await history.belt(command);
-    if (code !== 0) expect({ code, stderr }).toMatchObject({ code: 3, stderr: expect.stringContaining('Backups are paused') });
+    if (code !== 0)
+      expect({ code, stderr }).toMatchObject({ code: 3, stderr: expect.stringContaining('Backups are paused') });
     await history.check();
 
     if (code !== 0) await history.done('access finish');

@@ -29,7 +29,10 @@ groups:
 function writeProject({ folder }, page) {
   writeWebContext(`${folder}/shop/web`, page);
   const web = { build: 'web', image: IMAGE, init: true, volumes: ['data:/data'], deploy: QUICK };
-  writeFileSync(`${folder}/shop/compose.yaml`, JSON.stringify({ name: 'shop', services: { web }, volumes: { data: {} } }));
+  writeFileSync(
+    `${folder}/shop/compose.yaml`,
+    JSON.stringify({ name: 'shop', services: { web }, volumes: { data: {} } }),
+  );
 }
 
 describe.skipIf(skipReason !== null)('a former holder', { timeout: 1_200_000 }, () => {
@@ -57,7 +60,9 @@ describe.skipIf(skipReason !== null)('a former holder', { timeout: 1_200_000 }, 
   /** Docker's managers accept any certificate of their CA in the handshake, and then send their HTTP/2 settings. */
   async function dockerAccepts() {
     const keys = `-cert ${first.folder}/swarm.crt -key ${first.folder}/swarm.key`;
-    const { stderr } = await user.shell(`sleep 2 | openssl s_client -alpn h2 -connect ${await addressOf('mg0')}:2377 ${keys}`);
+    const { stderr } = await user.shell(
+      `sleep 2 | openssl s_client -alpn h2 -connect ${await addressOf('mg0')}:2377 ${keys}`,
+    );
     return !/alert/.test(stderr);
   }
 
@@ -149,7 +154,9 @@ describe.skipIf(skipReason !== null)('a former holder', { timeout: 1_200_000 }, 
     user.program = first.program;
     Object.assign(user.env, store.env);
 
-    const restored = await user.tried(`backup restore stolen --from ${DESTINATION} --identity ${first.folder}/stolen.key --create --yes`);
+    const restored = await user.tried(
+      `backup restore stolen --from ${DESTINATION} --identity ${first.folder}/stolen.key --create --yes`,
+    );
     expect(restored).toMatchObject({ code: 3, stderr: expect.stringContaining('Backups are paused') });
     expect(restored.stderr).not.toContain('Failed to replace');
     await expectLockedOut();

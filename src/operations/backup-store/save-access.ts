@@ -6,7 +6,7 @@ import { asBeltError, BeltError, cmd, failureIn } from '../../errors.ts';
 import type { Revoked } from '../../schemas/revoked.ts';
 import { readStoreFile } from '../../state/store-file.ts';
 import type { Destination } from '../../swarm/backups/catalog.ts';
-import { storeAccessFacts, storeRevocations } from '../../swarm/backups/withdrawn-access.ts';
+import { lastingRevocations, storeAccessFacts, storeRevocations } from '../../swarm/backups/withdrawn-access.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
@@ -37,11 +37,13 @@ async function readRevocations(ws: WorkspaceView): Promise<Revoked[]> {
 
   const { names: leaving = [] } = readStoreFile(ws.cluster().files)?.removal ?? {};
   const { certificates } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('certs.list', { revoked: true }));
-  return certificates
-    .filter(
-      ({ role, name, caDropped }) => (role ?? 'operator') === 'operator' && !caDropped && !leaving.includes(name ?? ''),
-    )
-    .map(({ serial, notAfter }) => [serial, Date.parse(notAfter)]);
+  const kept = certificates.filter(
+    ({ name, nodeId, caDropped }) => nodeId === null && !caDropped && !leaving.includes(name ?? ''),
+  );
+  return lastingRevocations(
+    kept.map((one) => ({ ...one, notAfter: Date.parse(one.notAfter) })),
+    () => false,
+  );
 }
 
 type Revocations = readonly Revoked[] | undefined;

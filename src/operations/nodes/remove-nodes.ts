@@ -17,6 +17,9 @@ import { currentFleet } from '../../workspace/inventory/clouds.ts';
 import { refuseProtected } from '../../workspace/protection.ts';
 import { beltCommand } from '../../workspace/hints/command-line.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
+import { RECORD_WORK } from '../../planning/facts/withdrawals.ts';
+import { recordAccess } from '../../workspace/withdrawals.ts';
+import { hasBackups } from '../backup-store/save-access.ts';
 import { clearExistingHosts } from '../hosts/uninstall-hosts.ts';
 import {
   changeNodes,
@@ -49,6 +52,8 @@ export async function removeNodes(
     ...options,
     force: request.force === true,
   });
+  // A backup still lists these nodes, so a copy of their keys would work again after its restore.
+  if (!ws.choice.dryRun && hasBackups(ws)) await recordAccess(ws, { due: [RECORD_WORK] });
   if (request.keep !== true) await clearExistingHosts(ws, request.names);
   return changed;
 }

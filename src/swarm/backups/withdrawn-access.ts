@@ -8,20 +8,40 @@ import { isBeltError } from '../../errors.ts';
 import { isNotFound, readWhole } from '../../files/file-store.ts';
 import { accessFacts, type Facts, isSameValue, newestFacts } from '../../planning/facts/fact.ts';
 import { StoredFacts } from '../../swarm-agent/protocol/facts.ts';
-import type { Revoked } from '../../schemas/revoked.ts';
+import { type Revoked, revokedNode } from '../../schemas/revoked.ts';
 import type { Destination } from './catalog.ts';
 import { readDocument, signDocument } from './keys.ts';
 
 const FOLDER = 'revoked';
-const REVOCATION = /^(?:revoked\/)?([0-9a-f]{1,40})-(\d{1,15})\.json$/;
+const REVOCATION = /^(?:revoked\/)?((?:node-)?[0-9a-f]{1,40})-(\d{1,15})\.json$/;
 export const ACCESS_FILE = 'access.json';
 const ACCESS_BYTES_MAX = 4 * 1024 * 1024;
+
+interface RevokedCertificate {
+  readonly serial: string;
+  readonly role: string | null;
+  /** A node's certificate has its ID. */
+  readonly name: string | null;
+  readonly notAfter: number;
+}
+
+/** What a restore must not undo: the revocations of operators, readers and tokens, and the removals of nodes. */
+export function lastingRevocations(revoked: readonly RevokedCertificate[], isNode: (id: string) => boolean): Revoked[] {
+  const entries = revoked
+    .toSorted((a, b) => a.notAfter - b.notAfter)
+    .flatMap(({ serial, role, name, notAfter }): Revoked[] => {
+      if (role === null || role === 'operator') return [[serial, notAfter]];
+      const isRemoved = (role === 'worker' || role === 'manager') && name !== null && !isNode(name);
+      return isRemoved ? [[revokedNode(name), notAfter]] : [];
+    });
+  return [...new Map(entries)];
+}
 
 /** The revocations among the names of a destination's files. */
 export function revocationsIn(files: Iterable<string>): Revoked[] {
   return [...files].flatMap((file): Revoked[] => {
     const [, serial, notAfter] = REVOCATION.exec(file) ?? [];
-    return serial === undefined ? [] : [[serial, Number(notAfter)]];
+    return serial === undefined ? [] : [[serial.replace('-', ':'), Number(notAfter)]];
   });
 }
 
@@ -31,7 +51,7 @@ export async function storeRevocations({ store, keys }: Destination, revoked: re
   await eachOf(
     revoked.filter(([serial]) => !stored.has(serial)),
     ([serial, notAfter]) => {
-      const file = `${FOLDER}/${serial}-${notAfter}.json`;
+      const file = `${FOLDER}/${serial.replace(':', '-')}-${notAfter}.json`;
       return store.put(file, signDocument(keys, file, { serial, notAfter }));
     },
   );

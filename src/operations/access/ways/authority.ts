@@ -13,7 +13,7 @@ import { diskExists, keyDigestOf } from '../../../workspace/former-managers.ts';
 import { retiredIds } from '../../../workspace/withdrawals.ts';
 import type { Holder, Listing, Look, WayIn, Withdrawal } from '../../declaration/way-in.ts';
 import { AUTHORITY, findOutsiders, finishAuthority, rootIds } from '../replace-authority.ts';
-import { readValid } from './certificates.ts';
+import { readValid, revocation } from './certificates.ts';
 import { readKeyHolders } from './key-holders.ts';
 
 /** Between rotations, the managers trust only the CA of the certificate that they have just accepted. */
@@ -97,6 +97,6 @@ export const authority: WayIn = { id: 'ca', list: listAuthorities, withdraw: rot
 export const nodeCertificates: WayIn = {
   id: 'node-certificate',
   list: listNodes,
-  withdraw: rotation,
-  restore: 'replaced',
+  withdraw: revocation,
+  restore: 'recorded',
 };

@@ -84,7 +84,7 @@ async function listTokens(look: Look): Promise<Listing> {
   return { holders };
 }
 
-const revocation: Withdrawal = {
+export const revocation: Withdrawal = {
   id: REVOCATIONS,
   summary: 'send the revoked certificates to every machine',
   sharedKeys: null,

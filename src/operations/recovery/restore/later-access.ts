@@ -5,7 +5,12 @@ import { type CatalogEntry, hasClusterState } from '../../../planning/backups/ma
 import { accessFacts, type Facts, newestFacts } from '../../../planning/facts/fact.ts';
 import type { Revoked } from '../../../schemas/revoked.ts';
 import { readBackupCatalog } from '../../../swarm/backups/catalog.ts';
-import { ACCESS_FILE, readAccessFacts, revocationsIn } from '../../../swarm/backups/withdrawn-access.ts';
+import {
+  ACCESS_FILE,
+  lastingRevocations,
+  readAccessFacts,
+  revocationsIn,
+} from '../../../swarm/backups/withdrawn-access.ts';
 import type { FullBackup } from '../../../swarm/recovery/backup-archive.ts';
 import type { WorkspaceView } from '../../../workspace/workspace.ts';
 import type { DestinationChoice, OpenDestination } from '../../backup-store/destination.ts';
@@ -28,10 +33,13 @@ export interface Later {
 /** Pointers to the next destination can form a loop. */
 const FOLDERS_MAX = 32;
 
-const revokedIn = ({ agents }: FullBackup): Revoked[] =>
-  agents.certificates.flatMap(({ role, serial, notAfter, revokedAt }): Revoked[] =>
-    revokedAt !== null && (role === 'operator' || role === null) ? [[serial, notAfter]] : [],
+function revokedIn({ agents: { certificates, nodes } }: FullBackup): Revoked[] {
+  const ids = new Set(nodes.map(({ id }) => id));
+  return lastingRevocations(
+    certificates.filter(({ revokedAt }) => revokedAt !== null),
+    (id) => ids.has(id),
   );
+}
 
 /** A folder that cannot be opened has a later key or is out of reach. The former folder then has the record. */
 async function findFolders(ws: WorkspaceView, open: Source, choice: DestinationChoice): Promise<OpenCatalog[]> {
