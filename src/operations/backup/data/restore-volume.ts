@@ -43,7 +43,13 @@ import type { LaterMigrations } from '../../../planning/backups/migrations.ts';
 import { type Switch, type Switched, switchData } from '../../volumes/switch-data.ts';
 import { warnOfMigrations } from '../../volumes/warn-migrations.ts';
 import { updateRestores, readRestores, endDataRestores } from '../../../swarm/records/restores.ts';
-import { nodesFoundEmpty, pendingMarks, isRestoreOf } from '../../../planning/recovery/unfinished.ts';
+import {
+  NO_RESTORES,
+  nodesFoundEmpty,
+  pendingMarks,
+  isRestoreOf,
+  withoutCancelled,
+} from '../../../planning/recovery/unfinished.ts';
 import type { HistoryView } from '../../../planning/backups/choose-data.ts';
 import { marksOf } from '../../../planning/backups/history.ts';
 import { readReleaseFacts } from '../../../swarm/stacks/release-facts.ts';
@@ -332,6 +338,10 @@ async function execute(
   await updateRestores(swarm, ({ data }) => ({
     data: [begun, ...data.filter((one) => !isOwn(one) || one.from === null)],
   }));
+  // An interrupted restore may have replaced the data, and the history lacks that switch.
+  const followsInterrupted = withoutCancelled({ ...NO_RESTORES, data: earlier }, options.view.workload).data.some(
+    (one) => isOwn(one) && one.from !== null,
+  );
   let mayBeActive = false;
   try {
     report('stopping services');
@@ -348,6 +358,8 @@ async function execute(
         return await cancelActivation(session, source, { hadData: hasFiles });
       };
       if (mayBeActive && !(await withVolumeAccess(ws.with({}, { signal: limit }), cancel, late))) return null;
+
+      if (followsInterrupted) return null;
 
       // The services require the pin label now. Without the current data here, they must keep waiting for it.
       if (pins && replaces && isHome) await pinVolumes(late, [volume], name);
