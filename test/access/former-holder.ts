@@ -156,7 +156,7 @@ export class FormerHolder {
       Object.assign(one, { isWithdrawn: true, earlier });
   }
 
-  /** Returns what contradicts `access`, the output of `belt access --json`. `machines` are those that run. */
+  /** Returns what contradicts `access`, the output of `belt access --json`. */
   async findLies(access, machines) {
     const bucket = await this.#readBucket();
     const lies = [];

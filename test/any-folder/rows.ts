@@ -168,6 +168,9 @@ export const ROWS = {
   context: FOLDERS,
   env: run('node1', ENGINE),
 
+  access: skip('It names the operator whose folder it runs in.'),
+  'access lock-out': plan(),
+  'access finish': plan(),
   'certs ls': run('-q'),
   'certs renew': run('node1 node3', MEASURED),
   'certs rotate': plan(),
