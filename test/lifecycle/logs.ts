@@ -51,6 +51,18 @@ async function searchLogs(simulation, { service, seconds = 86_400, grep, isOffli
   }
 }
 
+/** The saved key must open the earlier lines, and none that the service writes from now on. */
+async function expectNoNewLogs(simulation, { service, exit }) {
+  const since = clock.now;
+  await simulation.step({ do: 'wait', seconds: 140 });
+
+  const belt = `service logs ${STACK}_${service} --json --since 1d --from ${STORE} --identity ${KEY}`;
+  const lines = JSON.parse((await simulation.step({ belt, exit })).stdout).filter(({ stream }) => stream !== 'gap');
+  if (lines.length === 0) simulation.ledger.fail('log-lines', 'The former key opens no earlier line');
+  if (lines.some(({ time }) => Date.parse(time) > since))
+    simulation.ledger.fail('log-lines', 'The former key opens a line from after its retirement');
+}
+
 export const LOG_EVENTS = {
   'store-logs': async (simulation, { killAt }) => {
     simulation.world.logs = new Logs(simulation.world);
@@ -61,22 +73,12 @@ export const LOG_EVENTS = {
     if (exit !== 0) await simulation.step({ belt, exit: 0 });
     writeFile(KEY, (await simulation.step({ belt: 'log-store key', exit: 0 })).stdout);
   },
-  /** The former key must open the earlier lines, and none that a service writes afterwards. */
   'rotate-log-key': async (simulation, { service }) => {
-    const former = `${KEY}.former`;
-    writeFile(former, files.get(KEY).text);
-    writeFile(KEY, (await simulation.step({ belt: 'log-store key --rotate', exit: 0 })).stdout);
-    const rotatedAt = clock.now;
-    await simulation.step({ do: 'wait', seconds: 140 });
-
-    const belt = `service logs ${STACK}_${service} --json --since 1d --from ${STORE} --identity ${former}`;
-    const lines = JSON.parse((await simulation.step({ belt, exit: 3 })).stdout).filter(
-      ({ stream }) => stream !== 'gap',
-    );
-    if (lines.length === 0) simulation.ledger.fail('log-lines', 'The former key opens no earlier line');
-    if (lines.some(({ time }) => Date.parse(time) > rotatedAt))
-      simulation.ledger.fail('log-lines', 'The former key opens a line from after the rotation');
+    const { stdout } = await simulation.step({ belt: 'log-store key --rotate', exit: 0 });
+    await expectNoNewLogs(simulation, { service, exit: 3 });
+    writeFile(KEY, stdout);
   },
+  'expect-no-new-logs': expectNoNewLogs,
   'expect-log-key': ({ ledger }) => {
     const [, kept] = [...files].find(([file]) => /\/_backups\/[^/]+\/logs\.key$/.test(file)) ?? [];
     if (kept?.text !== files.get(KEY).text) ledger.fail('untrue', 'The key of the stored logs was not kept');

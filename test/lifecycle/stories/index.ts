@@ -24,6 +24,7 @@ import { RUNBOOK_CLUSTER, RUNBOOK_STORIES } from './runbook.ts';
 import { CONSENT_STORIES, MANAGER_CONSENT_STORIES } from './consent.ts';
 import { PROTECTION_STORIES } from './protection.ts';
 import { JOURNAL_STORIES } from './journal.ts';
+import { KEY_STORIES } from './keys.ts';
 import { STORE_STORIES } from './store.ts';
 import { DEFECT_STORIES, REGIONAL_DEFECT_STORIES } from './defects.ts';
 
@@ -38,6 +39,7 @@ export const stories = () =>
     ...historiesOf(REPORT_STORIES, { ending: [HEALTHY] }),
     ...historiesOf({ ...VOLUME_STORIES, ...BACKUP_STORIES, ...RESTORE_STORIES, ...DISK_STORIES, ...MORE_DISK_STORIES }),
     ...historiesOf(STORE_STORIES),
+    ...historiesOf(KEY_STORIES),
     ...historiesOf({ ...TAKEOVER_STORIES, ...RELEASE_STORIES, ...SWITCH_STORIES, ...UPDATE_STORIES }),
     ...historiesOf({ ...DATABASE_STORIES, ...NODE_STORIES, ...DEFECT_STORIES }),
     ...historiesOf({ ...CONSENT_STORIES, ...SINGLE_MANAGER_STORIES }),
