@@ -79,7 +79,7 @@ const { values: options } = parseArgs({
 });
 
 if (options.seed === 'random') options.seed = String(randomInt(1_000, 1_000_000_000));
-for (const kind of ['recoveries', 'logs', 'servers', 'disks']) options[kind] ??= PLANTED[options.plant]?.[kind];
+for (const kind of ['recoveries', 'logs', 'servers', 'disks', 'team']) options[kind] ??= PLANTED[options.plant]?.[kind];
 options.seeds ??= options.planted || options.plant ? '1000' : '1';
 
 function count(name) {

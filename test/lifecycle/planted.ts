@@ -24,6 +24,19 @@ export const PLANTED = {
       },
     ],
   },
+  /** The store keeps the managers with the higher epoch, even if a restore has replaced them. */
+  'higher-epoch': {
+    firstSeed: 2,
+    rule: 'store',
+    team: true,
+    patches: [
+      {
+        file: 'operations/store/merge-locations.ts',
+        from: 'if (locationDigests(stored)[part] === base?.[part]) return own;',
+        to: 'if (generationOf(own) <= generationOf(stored) && stored.agents.epoch > own.agents.epoch) return stored;',
+      },
+    ],
+  },
   /** A recovery ignores the workers' sessions. */
   'ignored-session': {
     firstSeed: 9,

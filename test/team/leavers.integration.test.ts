@@ -46,7 +46,7 @@ test('store: off removes every member but the one who applies it', SLOW, async (
   admin.pull({ ...team.file, store: 'off', members: undefined });
   const { stdout } = await admin.done('apply --yes');
 
-  expect(stdout).toMatch(/remove member bob, and rotate/);
+  expect(stdout).toMatch(/remove member bob, and replace every shared key/);
   expect(stdout).not.toContain('member admin');
   for (const command of ['exec mg0 -- true', 'swarm nodes']) {
     expect({ command, code: (await bob.belt(command)).code }).not.toEqual({ command, code: 0 });

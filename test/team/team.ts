@@ -14,6 +14,7 @@ import { startStoreProxy } from '../fakes/unavailable-store.ts';
 import { BELT, MAIN } from '../program.ts';
 import { LOOPBACK_ONLY, SHARED_CACHE } from '../shared-cache.ts';
 import { KEY, startMinio } from '../stores/servers.ts';
+import { assertStored } from './new-checkout.ts';
 
 const { signal } = new AbortController();
 
@@ -22,7 +23,8 @@ async function newMember() {
   return { secret, key: await identityToRecipient(secret) };
 }
 
-export async function startTeam({ topology = '3/1', workers = 1, usesBucket = true } = {}) {
+/** With `checksStore`, every command that must succeed is followed by the check of new-checkout.ts. */
+export async function startTeam({ topology = '3/1', workers = 1, usesBucket = true, checksStore = false } = {}) {
   const root = mkdtempSync(path.join(tmpdir(), 'belt-team-'));
   const minio = usesBucket ? await startMinio(root) : null;
   const proxy = minio && (await startStoreProxy(minio.url));
@@ -59,6 +61,7 @@ export async function startTeam({ topology = '3/1', workers = 1, usesBucket = tr
   /** A directory that stays, like one on a member's laptop. `pull()` updates its cluster file. */
   function checkout(who) {
     const folder = mkdtempSync(path.join(root, `${who}-`));
+    const keys = path.join(folder, '.belt/shop');
     const pull = (content = file) => writeFileSync(path.join(folder, 'belt.cluster.yml'), stringify(content));
     pull();
 
@@ -100,15 +103,16 @@ export async function startTeam({ topology = '3/1', workers = 1, usesBucket = tr
     async function done(command) {
       const result = await belt(command);
       if (result.code !== 0) throw new Error(`${who}: belt ${command} exited with ${result.code}: ${result.stderr}`);
+      if (checksStore) await assertStored({ keys, workspace }, people[who]?.secret, command);
       return result;
     }
 
     /** For a test that calls belt's functions in this checkout. */
     function workspace() {
       const own = { ...env, HOME: path.join(folder, 'home'), BELT_IDENTITY: people[who]?.secret };
-      return new Workspace({ cwd: folder, env: own, now: Date.now, signal }, SILENT, {}, 'ls');
+      return new Workspace({ cwd: folder, env: own, now: Date.now, signal }, SILENT, { cluster: 'shop' }, 'ls');
     }
-    return { workspace, folder, keys: path.join(folder, '.belt/shop'), pull, belt, done, shell, workflow };
+    return { workspace, folder, keys, pull, belt, done, shell, workflow };
   }
 
   const driver = createDriver({ home: machines, ssh_port: 2222 });

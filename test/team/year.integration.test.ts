@@ -14,7 +14,7 @@ const NODES = ['mg0', 'mg1', 'mg2', 'node1', 'node2'];
 
 let team;
 beforeAll(async () => {
-  team = await startTeam();
+  team = await startTeam({ checksStore: true });
 }, 180_000);
 afterAll(() => team?.close(), 60_000);
 
