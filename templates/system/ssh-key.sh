@@ -20,16 +20,21 @@ program='BEGIN { olds = split(old, olds_at); split(remove, words)
     print head "ssh-ed25519 " new substr($0, at + length(olds_at[one])); olds = 0 } }
   END { if (ENVIRON["lines"] != "") print ENVIRON["lines"] }'
 # Replaces the file in one rename, so that a full disk leaves it as it was.
-replace='file=$(readlink -f "$1"); shift; cp -p "$file" "$file.belt-new"; chmod u+w "$file.belt-new"
-  awk "$@" <"$file" >"$file.belt-new"; sync "$file.belt-new" 2>/dev/null || :; mv -f "$file.belt-new" "$file"'
+replace='file=$(readlink -f "$1"); shift; copy=$file.belt-$$; trap "rm -f \"\$copy\"" EXIT
+  cp -p "$file" "$copy"; chmod u+w "$copy"
+  awk "$@" <"$file" >"$copy"; sync "$copy" 2>/dev/null || :; mv -f "$copy" "$file"'
 
 has() { grep -v '^[[:space:]]*#' "$file" | grep -qF "$1"; }
+print_keys() { sed -n '/^[[:space:]]*#/d; /AAAA/s/^/belt: key /p'; }
 
 edit() {
   followed='' removed='' lines=''
   for key in $old; do if has "$key" && ! has "$new"; then followed=$old; fi; done
   for word in $remove; do if [ "${word%%:*}" = "$user" ] && has "${word#*:}"; then removed=$remove; fi; done
-  if [ "$user" = "$login" ]; then lines=$append append=''; fi
+  if [ "$user" = "$login" ] && [ -n "$append" ]; then
+    lines=$(printf '%s\n' "$append" | grep -vxFf "$file" || :)
+    append=''
+  fi
   [ -n "$followed$removed$lines" ] || return 0
 
   # Root must not follow links in a directory that another user controls.
@@ -39,32 +44,37 @@ edit() {
     -v user="$user" -v old="$followed" -v new="$new" -v remove="$removed" "$program" </dev/null
 }
 
-# The settings of sshd for one user, with its defaults if they cannot be read.
-settings() {
-  PATH=$PATH:/usr/sbin sshd -T -C "user=$1,host=localhost,addr=127.0.0.1" 2>/dev/null ||
-    echo 'authorizedkeysfile .ssh/authorized_keys .ssh/authorized_keys2'
+# Sets `files` to those that sshd reads for a user, and prints its other sources of keys.
+ask_sshd() {
+  files='.ssh/authorized_keys .ssh/authorized_keys2'
+  while read -r name value; do
+    case $name/$value in
+      authorizedkeysfile/*) files=$value ;;
+      */none) ;;
+      authorizedkeyscommand/* | trustedusercakeys/*) printf 'belt: source %s %s\n' "$name" "$value" ;;
+    esac
+  done <<SETTINGS
+$(PATH=$PATH:/usr/sbin sshd -T -C "user=$1,host=localhost,addr=127.0.0.1" 2>/dev/null || :)
+SETTINGS
 }
 
 if [ -n "${BELT_ROOT-}" ]; then
   users="$login:0:$BELT_ROOT"
-  of_login='authorizedkeysfile .ssh/authorized_keys'
-  of_root=$of_login
+  root_files=.ssh/authorized_keys
+  login_files=$root_files
 else
   # An operator and the controller may edit at the same time.
   exec 9</etc/ssh
   [ -z "$old$remove$append" ] || flock 9
   # cloud-init gives the keys to the image's default user too.
   users=$({ cat /etc/passwd; getent passwd "$login" || :; } | cut -d: -f1,3,6 | sort -u)
-  of_root=$(settings root)
-  of_login=$of_root
-  [ "$login" = root ] || of_login=$(settings "$login")
+  ask_sshd root
+  root_files=$files
+  [ "$login" = root ] || ask_sshd "$login"
+  login_files=$files
 fi
 
-files_in() { printf '%s\n' "$1" | sed -n 's/^authorizedkeysfile //p'; }
-root_files=$(files_in "$of_root")
-login_files=$(files_in "$of_login")
-
-printf '%s\n' "$users" | while IFS=: read -r user uid home; do
+while IFS=: read -r user uid home; do
   files=$login_files
   [ "$user" != root ] || files=$root_files
   for file in $files; do
@@ -73,8 +83,14 @@ printf '%s\n' "$users" | while IFS=: read -r user uid home; do
     [ -f "$file" ] || continue
     edit
     printf 'belt: file %s %s\n' "$user" "${file#"${BELT_ROOT-none}"/}"
-    head -c 1000000 "$file" | awk '!/^[ \t]*#/ && /AAAA/ { print "belt: key " $0 }'
+    # An unprivileged user must not fill the output, because that would block every rotation.
+    case $user in
+      root | "$login") print_keys <"$file" ;;
+      *) head -c 100000 "$file" | print_keys ;;
+    esac
+    echo
   done
-done
-printf '%s\n' "$of_root" "$of_login" | awk '/^(authorizedkeyscommand|trustedusercakeys) / && $2 != "none" { print "belt: source " $0 }'
+done <<USERS
+$users
+USERS
 echo 'belt: end'

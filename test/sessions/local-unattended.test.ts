@@ -6,6 +6,7 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeEach, expect, onTestFailed, test } from 'vitest';
 
+import { generateSshKeyPair } from '../../src/ssh/key-pair.ts';
 import { CrashSite } from '../crash/crash.ts';
 import { approveMachines, createInvitation, listInvitations, revokeInvitation } from '../../src/library.ts';
 
@@ -119,6 +120,21 @@ test('lost quorum stops the heartbeat, and an earlier problem is still notified 
   await run(`start ${active} ${standby[0]} node1`);
   await expect.poll(() => eventsOf('node/node1'), WAIT).toEqual(['problem', 'resolved']);
   await expect.poll(() => [eventsOf('quorum').at(-1), beats > before], WAIT).toEqual(['resolved', true]);
+});
+
+test('the controller updates the personal keys of a machine that was off', TIMEOUT, async () => {
+  const [former, next] = ['former', 'next'].map((name) => generateSshKeyPair(name).publicKey);
+  const update = (keys) => site.belt(['cluster', 'update', `ssh_keys=${JSON.stringify(keys)}`]);
+  const authorized = () => read(`${rootOf('node1')}/.ssh/authorized_keys`);
+  expect(await update([former])).toMatchObject({ code: 0 });
+
+  await run('kill node1 --yes');
+  expect(await update([next])).toMatchObject({ code: 3 });
+  await run('start node1');
+  await expect.poll(() => [former, next].map((key) => authorized().includes(key)), WAIT).toEqual([false, true]);
+
+  const { code, stderr } = await update([]);
+  expect([code, authorized().includes(next)], stderr).toEqual([0, false]);
 });
 
 test('a manager that was removed while it was off loses its access', TIMEOUT, async () => {

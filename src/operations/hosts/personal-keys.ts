@@ -18,7 +18,7 @@ import { personalKeysRecord } from '../../swarm/records/keys.ts';
 import { previousSshKeys } from '../../workspace/access/ssh-key.ts';
 import { SSH_KEYS } from '../../workspace/current-keys.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
-import { isOperator } from '../../workspace/facts/learn.ts';
+import { isOperator, learnFacts } from '../../workspace/facts/learn.ts';
 import { RemoteAccess } from '../../workspace/remote-access.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import { recordAccess, unfinishedWork } from '../../workspace/withdrawals.ts';
@@ -245,7 +245,12 @@ export async function updatePersonalKeys(ws: Workspace, pending?: PendingMachine
     unseen: failedIn(outcomes.slice(outdated.length)),
   };
   if (await hasSwarm(ws))
-    await withSwarm(ws, ws.cluster(), (swarm) => personalKeysRecord.merge(swarm, () => record, ws.signal));
+    await withSwarm(ws, ws.cluster(), async (swarm) => {
+      await personalKeysRecord.merge(swarm, () => record, ws.signal);
+      await learnFacts(ws, swarm);
+    });
+  // Another operator may have removed a key meanwhile, which this run has then added again.
+  if ((await personalKeysDigest(ws)) !== digest) return updatePersonalKeys(ws);
 
   const differences = outcomes.flatMap((outcome) => (outcome.ok ? outcome.value : []));
   warnOfOwnersKeys(ws, differences, known);

@@ -81,5 +81,6 @@ export async function catchUpSshKeys(ws: Workspace): Promise<string | null> {
   if (isOperator(ws) || !(await hasPersonalKeys(ws))) return null;
 
   const failure = await updatePersonalKeys(ws, await readPending(ws)).catch(failureIn);
-  return failure?.message ?? null;
+  // `belt plan` reports a machine that is still off.
+  return failure === undefined || failure.code === 'partly' ? null : failure.message;
 }
