@@ -309,6 +309,8 @@ export const RotationStatus = v.object({
   total: count,
   /** Names of nodes that still hold a certificate of the old root. */
   waiting: v.array(MachineName),
+  /** The CAs that the nodes trust, PEM. Agents of belt 0.9 and earlier omit it. */
+  roots: v.optional(v.array(pem)),
 });
 export type RotationStatus = v.InferOutput<typeof RotationStatus>;
 

@@ -36,6 +36,8 @@ class History {
   async belt(command, options) {
     if (this.hasStore && this.random.chance(0.5)) this.checkout = this.team.checkout('admin');
     this.checkout.pull();
+    if (this.team.file.backup?.recipients || this.team.file.ssh_keys?.length)
+      await this.checkout.done('cluster config --trust --yes');
     const result = await this.checkout.belt(command, options);
     this.log.push(`belt ${command}  # ${result.code ?? 'killed'}\n${result.stdout}${result.stderr}`);
     this.holder.copyFolder(this.checkout.keys);
@@ -106,7 +108,6 @@ export const OPERATIONS = {
     const { privateKey, publicKey } = generateSshKeyPair(history.name('person'));
     const credential = history.holder.addSshKey(privateKey, publicKey, 'personal SSH key');
     history.team.file.ssh_keys = [publicKey];
-    await history.done('cluster config --trust --yes');
     await history.done('apply --yes');
     await history.backUp();
     expect((await history.check()).holders.map(({ by }) => by).join()).toContain(credential.id);
@@ -152,6 +153,18 @@ export const OPERATIONS = {
       : `access lock-out ${name} --yes${timeout}`;
     await history.withdraw(command, [credential, ...holder.ofKinds(...SHARED)], fault);
     expect((await theirs.belt('swarm nodes')).code).not.toBe(0);
+  },
+  /** The cluster is lost while a rotation waits for a node, and is restored from the folder that has both CAs. */
+  async loseDuringRotation(history) {
+    const { team, holder } = history;
+    const former = holder.ofKinds('CA', 'certificate');
+    await history.backUp();
+    await history.done('stop node1 --yes');
+    expect((await history.belt('certs rotate --yes --timeout 75s')).stderr).toContain('the old CA is still trusted');
+
+    await team.lose();
+    await history.done('recover --allow-data-loss --yes');
+    await holder.withdraw(former);
   },
   /** Loses every machine and folder, and restores any backup with only the key of its time. */
   async restore(history, _fault, backup = history.backups[history.random.int(0, history.backups.length - 1)]) {

@@ -12,7 +12,8 @@ export const command = defineCommand({
   examples: ['belt certs rotate'],
   async run(ctx, args) {
     const { status, left } = await replaceAuthority(ctx, parseDuration(args.timeout, 'timeout'));
-    ctx.ui.report(status, (ui) => {
+    const { roots: _roots, ...progress } = status;
+    ctx.ui.report(progress, (ui) => {
       if (left === null) ui.text('Replaced the CA and the join tokens');
     });
     if (left !== null) throw left;

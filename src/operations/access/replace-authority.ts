@@ -67,7 +67,12 @@ export async function finishAuthority(ws: Workspace, timeoutMs: number): Promise
   if (retired.length === 0 || !(await hasSwarm(ws))) return;
 
   const { files } = ws.cluster();
-  while (isRotating(files) || rootIds(files).some((id) => retired.includes(id))) {
+  // A swarm that was restored in the middle of a rotation trusts both CAs, even after this folder has dropped one.
+  const trustsRetired = async (): Promise<boolean> => {
+    const { roots = [] } = await withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('ca.status', {}));
+    return roots.some((root) => retired.includes(keyDigestOf(root)));
+  };
+  while (isRotating(files) || rootIds(files).some((id) => retired.includes(id)) || (await trustsRetired())) {
     const left = leftOf(ws, await rotateOnce(ws, { timeoutMs, awaitsDownNodes: false }));
     if (left !== null) throw left;
   }

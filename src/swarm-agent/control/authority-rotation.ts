@@ -76,7 +76,7 @@ export class AuthorityRotation {
 
   async status(): Promise<Rotation> {
     await this.#options.group.read();
-    return this.#status();
+    return { ...this.#status(), roots: [...this.#authority().roots] };
   }
 
   /** Runs the next step of the rotation. Returns true if the phase advanced. */

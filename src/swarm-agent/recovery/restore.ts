@@ -43,11 +43,17 @@ export async function restoreCluster(
   // The operator has just told this machine what is revoked: an operator may have been shut out since the backup.
   const { journalChanges } = await import('../control/journal.ts');
   const changes = [
-    ...restoreChanges(backup, { id, name: machine }, docker, identity.revocations),
+    ...restoreChanges(withoutUntrusted(backup, identity.roots), { id, name: machine }, docker, identity.revocations),
     ...journalChanges(backup),
   ];
   for (const change of restoreWrites(changes, name)) await manager.group.write(`restore.${digestOf(change)}`, change);
   return { id, already: false };
+}
+
+/** After a rotation, the certificates that the backup lists for operators, readers and tokens no longer work. */
+function withoutUntrusted(backup: Backup, roots: readonly string[]): Backup {
+  if (roots.some((root) => caDigest(root) === caDigest(backup.root))) return backup;
+  return { ...backup, certificates: backup.certificates.filter(({ role }) => role !== 'operator') };
 }
 
 /** Throws `refused` where the machine is a node already, but by this restore, or the backup is of another cluster. */

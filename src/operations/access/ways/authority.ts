@@ -16,11 +16,14 @@ import { AUTHORITY, findOutsiders, finishAuthority, rootIds } from '../replace-a
 import { readValid, revocation } from './certificates.ts';
 import { readKeyHolders } from './key-holders.ts';
 
-/** Between rotations, the managers trust only the CA of the certificate that they have just accepted. */
+/** Older agents do not list them. Between rotations, those trust the CA of the certificate that they have accepted. */
 async function trustedRoots({ ws, swarm }: Look): Promise<string[]> {
   const { files } = ws.cluster();
   const roots = readRoots(files);
-  if (!(await swarm.formed()) || (await swarm.cluster('ca.status', {})).phase !== 'none') return [...roots];
+  if (!(await swarm.formed())) return [...roots];
+
+  const status = await swarm.cluster('ca.status', {});
+  if (status.roots !== undefined || status.phase !== 'none') return status.roots ?? [...roots];
 
   const own = readPem(readFileSync(files.operatorCertificate, 'utf8'));
   return roots.filter((root) => signedByOne(own, [root]));
