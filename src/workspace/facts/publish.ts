@@ -21,6 +21,7 @@ import { readFactsCache, updateFactsCache } from './cache.ts';
 import { updateControllerConfig } from './controller-config.ts';
 import { isShareable, mergeInputOf, projectOf } from './folder-values.ts';
 import { cacheFacts, factsRecord, isOperator, learnFacts, operatorName, warnOfIgnored } from './learn.ts';
+import { GENERATION_FACT } from './place.ts';
 import { failureIn, isBeltError } from '../../errors.ts';
 
 /** Chooses facts that have no configuration key. It runs again if another operator changes the record first. */
@@ -55,7 +56,11 @@ async function storeFacts(ws: WorkspaceView, client: RecordClient, facts: Facts,
   // The controller comes first, because a rerun only finds the changes that the record lacks.
   await updateControllerConfig(client, Object.fromEntries(changed));
   await factsRecord.write(client, { version: 1, facts }, stored);
-  await (await import('./journal-facts.ts')).journalFacts(ws, client, stored.value.facts, facts);
+
+  // A restored cluster starts without the record, and filling it in again changes no setting.
+  const isRestored = Object.keys(stored.value.facts).length === 0 && GENERATION_FACT in facts;
+  const before = isRestored ? readFactsCache(ws).facts : stored.value.facts;
+  await (await import('./journal-facts.ts')).journalFacts(ws, client, before, facts);
   return changed.map(([key]) => key);
 }
 
