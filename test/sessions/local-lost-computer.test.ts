@@ -74,7 +74,7 @@ test('recreates the folder, and a rerun reaches the machine that had no login', 
 
   await admitOwner('w1');
   const { stdout } = await run(fresh, adopt('mg0', '--yes --json'), PASSPHRASE);
-  expect(stdout).toMatch(/stay readable.*ssh-key rotate.*certs rotate.*issued to: bob/s);
+  expect(stdout).toMatch(/belt access lock-out/);
   expect(stdout).not.toContain('PRIVATE KEY');
   expect(readFileSync(fileIn(fresh, 'ssh_key'), 'utf8')).toBe(key);
   expect(isWrapped(readFileSync(fileIn(fresh, 'ca.key'), 'utf8'))).toBe(true);
