@@ -22,7 +22,7 @@ test('the folders and the store of 0.9.0 continue, and that release then leaves 
   const [laptop, closed, reader] = ['admin', 'bob', 'review'].map(team.checkout);
   expect(await old(laptop, 'apply --yes')).toMatchObject({ code: 0 });
   for (const checkout of [closed, reader]) expect(await old(checkout, 'swarm nodes')).toMatchObject({ code: 0 });
-  for (const command of ['backup create', 'ssh-key rotate --yes'])
+  for (const command of ['backup create --to s3://backups/shop', 'ssh-key rotate --yes'])
     expect(await old(laptop, command)).toMatchObject({ code: 0 });
 
   await team.job('ci', 'ssh-key rotate --yes');
