@@ -26,6 +26,7 @@ import { disturbedRelocations } from './lost-regions.ts';
 import { killedAdmissions } from './node-kills.ts';
 import { recoverHistories } from './recover.ts';
 import { withHesitantOperator } from './hesitant-operator.ts';
+import { generateWithdrawals } from './former-holder.ts';
 import { generateTeam } from './team.ts';
 import { partitionHistories } from './partitions.ts';
 
@@ -47,6 +48,7 @@ const { values: options } = parseArgs({
     prompts: { type: 'boolean' },
     logs: { type: 'boolean' },
     team: { type: 'boolean' },
+    access: { type: 'boolean' },
     servers: { type: 'boolean' },
     stories: { type: 'boolean' },
     verdicts: { type: 'boolean' },
@@ -114,6 +116,7 @@ function* histories() {
   for (let seed = count('seed'); seed < count('seed') + count('seeds'); seed += 1)
     if (options.traffic) yield [`seed ${seed}`, generateWeek(seed, count('traffic'))];
     else if (options.recoveries) yield [`seed ${seed}`, generateRecoveries(seed, count('steps'))];
+    else if (options.access) yield [`seed ${seed}`, generateWithdrawals(seed, count('steps'))];
     else if (options.team) yield [`seed ${seed}`, generateTeam(seed, count('steps'))];
     else if (options.servers) yield [`seed ${seed}`, generateServers(seed, count('steps'))];
     else if (options.drills) yield [`seed ${seed}`, generateDrills(seed)];

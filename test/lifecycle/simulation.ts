@@ -51,6 +51,7 @@ import { NODE_EVENTS } from './node-kills.ts';
 import { checkAdmitted } from './whole-nodes.ts';
 import { PARTITION_EVENTS } from './partitions.ts';
 import { FORMER } from './world/partition.ts';
+import { HOLDER_EVENTS } from './former-holder.ts';
 import { checkStore, TEAM_EVENTS } from './team.ts';
 import { identityOf, storeKeys } from './members.ts';
 
@@ -92,6 +93,7 @@ const EVENTS = {
   ...TAKEOVER_EVENTS,
   ...INVITATION_EVENTS,
   ...TEAM_EVENTS,
+  ...HOLDER_EVENTS,
   write: ({ ledger }, { truncates }, process) => ledger.write({ isAlone: process === undefined, truncates }),
   wait: (_, { seconds }) => clock.sleep(seconds * 1000),
   edit: ({ edits }, { service, set }) => {

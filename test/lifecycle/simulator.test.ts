@@ -65,6 +65,12 @@ describe('the lifecycle simulator', () => {
     expect(summary.commands.keep[5]).toBeGreaterThan(0);
   });
 
+  test('a former holder opens only what belt access lists', async () => {
+    const summary = await launch('--access', '--seeds', '6', '--steps', '6');
+    expect(reportsOf(summary)).toBe('');
+    expect(summary.commands['backup restore'][0]).toBeGreaterThan(2);
+  });
+
   test('a new checkout sees what the last command saw, whatever happens to the store', async () => {
     const summary = await launch('--team', '--seeds', '4', '--steps', '6');
     expect(reportsOf(summary)).toBe('');

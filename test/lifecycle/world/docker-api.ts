@@ -1,4 +1,5 @@
 /** The Docker Engine API, with the JSON that a real engine returns. */
+import { dockerKeys } from './authority.ts';
 import { localRequest } from './compose.ts';
 import { containerList, IMAGE_ID, imageOf, volumeJson, volumeList } from './disks.ts';
 import { fail } from './docker-error.ts';
@@ -154,7 +155,7 @@ export function dockerApi(world, machine, request) {
   if (kind in world.docker || kind === 'swarm') {
     requireManager(world, machine);
     return kind === 'swarm'
-      ? { ID: SWARM_ID, Version: { Index: 1 }, Spec: { Raft: {} }, DefaultAddrPool: [] }
+      ? { ID: SWARM_ID, Version: { Index: 1 }, Spec: { Raft: {} }, DefaultAddrPool: [], ...dockerKeys(world, request, query) }
       : swarmObjects(world, request, parts, query);
   }
   if (request.method !== 'GET') return localRequest(world, machine, request, parts);

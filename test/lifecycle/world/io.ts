@@ -8,6 +8,7 @@ import { BeltError, CONNECT_FAILURE, UNVERIFIED_PEER } from '../../../src/errors
 import { RECOVER } from '../../../src/hint.ts';
 import { CALLS } from '../../../src/swarm-agent/protocol/calls.ts';
 import { clock } from '../runtime/clock.ts';
+import { checkCaller, withAuthority } from './authority.ts';
 import { AGENT_CALLS, nodeOn } from './agents.ts';
 import { simulatedBucket } from './backups.ts';
 import { dockerApi, nodeEvent } from './docker-api.ts';
@@ -231,6 +232,7 @@ export class ProcessIo {
           });
         if (CALLS[name].plane === 'cluster' && !world.leader)
           throw new BeltError('no_quorum', 'The swarm has no leader');
+        checkCaller(world, machine, credentials);
         world.failIfBroken(`${machine.name} agent ${name}`, agentError);
         if (IRREVERSIBLE_CALLS.has(name)) world.state.firstIrreversibleAt ??= clock.now;
         if (name === 'node.restore' || name === 'node.reform') checkNewSwarm(world, this.process, machine);
@@ -245,7 +247,8 @@ export class ProcessIo {
         const handlerOf = (inner) => async (given) =>
           (AGENT_CALLS[inner] ?? this.unsupported(`the agent call ${inner}`))(world, given, machine);
         const checked = v.parse(CALLS[name].params, params);
-        return isToken ? this.#asToken(handlerOf, name, checked) : handlerOf(name)(checked);
+        if (isToken) return this.#asToken(handlerOf, name, checked);
+        return withAuthority(world, { name, params: checked, machine, credentials }, () => handlerOf(name)(checked));
       });
     const identityOf = ({ address }) => {
       const machine = world.machines.find(({ listed }) => address.startsWith(`${listed.privateIpv4}:`));
@@ -253,7 +256,7 @@ export class ProcessIo {
       return node ? { role: node.role, name: node.id } : null;
     };
     const to = async (agent) => {
-      const key = [clusterId, agent.machine, agent.address, agent.mayBeRevoked, agent.anyMachine].join();
+      const key = [credentials.cert, agent.machine, agent.address, agent.mayBeRevoked, agent.anyMachine].join();
       if (!this.#connections.has(key)) this.#connections.set(key, connectionTo(this, agent, call));
       return { client: this.#connections.get(key), identity: identityOf(agent) ?? { role: 'machine' } };
     };
