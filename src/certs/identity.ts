@@ -111,3 +111,8 @@ export function issuedAt(pem: string): number {
     return 0;
   }
 }
+
+/** Each rotation increases it by one. */
+export function generationOf(root: string): number {
+  return Number(/CN=belt CA (\d+)/.exec(new X509Certificate(root).subject)?.[1] ?? 1);
+}

@@ -21,7 +21,8 @@ export function claimsOf(settings: Settings, driver: DriverBlock | null, project
   );
   return [...top, ...driverKeys].flatMap(([key, schema, sourced]) => {
     const effect = effectOf(schema as Parameters<typeof effectOf>[0]);
-    return effect === null || sourced?.fromFile !== true ? [] : [claim(key, effect, sourced, project)];
+    const isEmpty = Array.isArray(sourced?.value) && sourced.value.length === 0;
+    return effect === null || sourced?.fromFile !== true || isEmpty ? [] : [claim(key, effect, sourced, project)];
   });
 }
 

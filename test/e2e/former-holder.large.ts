@@ -1,5 +1,7 @@
 /** A stolen computer on real engines, sshd and S3: the lock-out, and a restore that only has the stolen keys. */
+import { once } from 'node:events';
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:tls';
 import { inflateSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -59,11 +61,15 @@ describe.skipIf(skipReason !== null)('a former holder', { timeout: 1_200_000 }, 
 
   /** Docker's managers accept any certificate of their CA in the handshake, and then send their HTTP/2 settings. */
   async function dockerAccepts() {
-    const keys = `-cert ${first.folder}/swarm.crt -key ${first.folder}/swarm.key`;
-    const { stderr } = await user.shell(
-      `sleep 2 | openssl s_client -alpn h2 -connect ${await addressOf('mg0')}:2377 ${keys}`,
+    const host = await addressOf('mg0');
+    const socket = connect({ host, port: 2377, ...stolen.node, ALPNProtocols: ['h2'], rejectUnauthorized: false });
+    const failure = await once(socket, 'data').then(
+      () => null,
+      (error) => error.message,
     );
-    return !/alert/.test(stderr);
+    socket.destroy();
+    if (failure !== null) expect(failure).toMatch(/alert/);
+    return failure === null;
   }
 
   async function expectLockedOut() {
@@ -116,9 +122,13 @@ describe.skipIf(skipReason !== null)('a former holder', { timeout: 1_200_000 }, 
     await user.belt('swarm invite --yes');
 
     copyFileSync(`${user.folder}/.belt/holder/backup.key`, `${first.folder}/stolen.key`);
-    for (const file of ['crt', 'key'])
-      writeFileSync(`${first.folder}/swarm.${file}`, await user.on('node1', `cat ${CERTIFICATES}/swarm-node.${file}`));
+    const [cert, keyFile] = [
+      await user.on('node1', `cat ${CERTIFICATES}/swarm-node.crt`),
+      await user.on('node1', `cat ${CERTIFICATES}/swarm-node.key`),
+    ];
     stolen = {
+      // OpenSSL does not read Docker's PEM headers.
+      node: { cert, key: keyFile.replaceAll(/^(.*:.*)?\n/gm, '') },
       joinTokens: await user.on('mg0', 'docker swarm join-token -q worker; docker swarm join-token -q manager'),
       logKey: (await user.belt('log-store key')).trim(),
     };

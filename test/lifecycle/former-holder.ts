@@ -27,7 +27,8 @@ const KINDS = {
   },
   'SSH key': {
     id: (blob) => hash('sha256', Buffer.from(blob, 'base64'), 'base64').replace(/=+$/, ''),
-    opens: ({ machines }, blob) => machines.flatMap(({ name, sshKeys }) => (sshKeys.map(blobOf).includes(blob) ? name : [])),
+    opens: ({ machines }, blob) =>
+      machines.flatMap(({ name, sshKeys }) => (sshKeys.map(blobOf).includes(blob) ? name : [])),
   },
   'backup key': {
     id: (key) => hmac(hmac(key, 'belt backup'), 'key id').slice(0, 16),
@@ -128,7 +129,9 @@ export const HOLDER_EVENTS = {
     const { world, credentials } = simulation;
     copyEverything(simulation);
     const named = step.of && files.get(`${ROOT}/alice/shop/${step.of}/operator.crt`)?.text.trim();
-    const taken = Object.values(credentials).filter(({ kind, secret }) => step.kinds?.includes(kind) || secret === named);
+    const taken = Object.values(credentials).filter(
+      ({ kind, secret }) => step.kinds?.includes(kind) || secret === named,
+    );
 
     await runToEnd(simulation, step, () => {
       for (const one of taken) one.earlier ??= backupsIn(world.bucket);
@@ -150,7 +153,10 @@ export const HOLDER_EVENTS = {
 const ALL = Object.keys(KINDS);
 
 function operations(random, hasStore) {
-  const faults = () => ({ kill: random.chance(0.4) ? random.int(1, 30) : undefined, discards: hasStore && random.chance(0.5) });
+  const faults = () => ({
+    kill: random.chance(0.4) ? random.int(1, 30) : undefined,
+    discards: hasStore && random.chance(0.5),
+  });
   const withdraw = (belt, taken) => [
     ...(random.chance(0.25) ? [{ do: 'power-off', node: 'node3' }, wait(30)] : []),
     { do: 'withdraw', command: belt, ...taken, ...faults() },

@@ -184,6 +184,7 @@ async function search(patches) {
       violation.rule === 'exit' ||
       options['no-shrink'] ||
       options.images ||
+      options.access ||
       options.drills ||
       options.verdicts ||
       options.stories ||

@@ -84,7 +84,10 @@ export async function noticeReplacedKeys(ws: Workspace, withdrawals: readonly Wi
   const changed = Object.entries(keys).filter(([id, ids]) => !isSameValue(ids, before[id]));
   if (changed.length === 0) return;
 
-  const gone = changed.map(([id, ids]) => [id, (before[id] ?? []).filter((key) => !ids.includes(key))] as const);
+  const gone = changed.map(([id, ids]) => {
+    const known = [...ids, ...retiredIds(ws, id)];
+    return [id, (before[id] ?? []).filter((key) => !known.includes(key))] as const;
+  });
   await recordAccess(ws, {
     retired: Object.fromEntries(gone),
     inUse: Object.fromEntries(changed),

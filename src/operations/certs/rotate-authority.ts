@@ -6,7 +6,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 
 import { createAuthority, exportKey, readPem, type Authority } from '../../certs/authority.ts';
-import { signedByOne } from '../../certs/identity.ts';
+import { generationOf, signedByOne } from '../../certs/identity.ts';
 import { realPace } from '../../concurrency/clock.ts';
 import { whileFailing } from '../../concurrency/poll.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
@@ -63,6 +63,13 @@ export async function rotateAuthority(ctx: Workspace, options: RotationOptions):
   requireCurrentSshKey(ctx);
   await needManagers(ctx);
   return ctx.during('renew', 'rotating the CA', null, (report) => rotate(ctx, options, report));
+}
+
+/** The managers finish a rotation by themselves, and then reject this folder's certificate. This replaces it. */
+export async function followRotation(ws: Workspace): Promise<void> {
+  const next = readNextAuthority(ws.cluster().files, ws.ports.env[CA_PASSPHRASE] || undefined);
+  if (next === null) return;
+  await asEither(ws, next, () => withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('ca.status', {})));
 }
 
 async function rotate(ctx: Workspace, options: RotationOptions, report: Report): Promise<Status> {
@@ -214,7 +221,7 @@ async function nextAuthority(ctx: WorkspaceView, files: ClusterFiles, clusterId:
   const begun = readNextAuthority(files, passphrase);
   if (begun !== null && roots.some((root) => root.trim() === begun.certificate.trim())) return begun;
 
-  const generation = Number(/CN=belt CA (\d+)/.exec(readPem(roots[0] ?? '').subject)?.[1] ?? 1) + 1;
+  const generation = generationOf(roots[0] ?? '') + 1;
   const next = begun ?? createAuthority(clusterId, ctx.ports.now(), generation);
   await writeKeys(ctx, {
     [key]: exportKey(next, passphrase),

@@ -27,6 +27,7 @@ import { WITHDRAWALS } from '../access/ways.ts';
 import { dropRecipients } from '../backup-schedules/recipients.ts';
 import { hasBackups } from '../backup-store/save-access.ts';
 import { revokeByName } from '../certs/operators.ts';
+import { followRotation } from '../certs/rotate-authority.ts';
 import { findUpward } from '../declaration/declared.ts';
 import { addOwnKey, ownRecipient, requireOwnKeyFile } from '../keys/own-identity.ts';
 import { ownMember } from '../store/store-client.ts';
@@ -54,6 +55,7 @@ async function requireReady(ws: Workspace): Promise<void> {
   if (![files.sshKey, files.caKey].every(existsSync)) throw noSshKey(files.sshKey);
   if (!(await hasSwarm(ws))) throw noSwarm();
 
+  await followRotation(ws);
   const failure = await confirmFacts(ws, { readOnly: true });
   if (failure !== null) throw failure;
   requireCurrentSshKey(ws);
@@ -179,6 +181,7 @@ export async function lockOut(ws: Workspace, { name, timeoutMs }: LockOutRequest
 /** Does the work that is due, and replaces any retired key that still works. Returns the steps that were due. */
 export async function finishAccess(ws: Workspace, timeoutMs: number): Promise<readonly Step[]> {
   requireCluster(ws);
+  await followRotation(ws);
   const failure = await confirmFacts(ws);
   if (failure !== null) throw failure;
 

@@ -4,7 +4,7 @@
  */
 import { X509Certificate } from 'node:crypto';
 
-import { factsOf, signedByOne } from '../../certs/identity.ts';
+import { factsOf, generationOf, signedByOne } from '../../certs/identity.ts';
 import { BeltError, type ErrorCode, cmd, type HintInput } from '../../errors.ts';
 import { redact } from '../../input/secrets.ts';
 
@@ -76,8 +76,9 @@ export function certificateRejection(
       hint: cmd`belt certs operator`,
     });
   const another = cmd`belt certs operator ${name} ${role === 'reader' ? ['--role', 'reader'] : []}`;
-  // An interrupted rotation replaced the roots but not this certificate.
-  if (signedByOne(own, roots.slice(1)) && !signedByOne(own, roots.slice(0, 1)))
+  // An interrupted rotation has added a root, but has not replaced this certificate.
+  const byAge = roots.toSorted((one, other) => generationOf(one) - generationOf(other));
+  if (signedByOne(own, byAge.slice(0, -1)) && !/ is revoked/.test(error.message))
     return new BeltError(
       'certificate',
       'Your operator certificate was signed by the previous CA, and the CA rotation did not finish on this computer',

@@ -240,7 +240,7 @@ export const AGENT_CALLS = {
         ...facts,
         clusterId: id,
         clusterName: name,
-        root: files.get(`${folder}/ca.crt`).text,
+        root: world.state.access?.roots[0] ?? files.get(`${folder}/ca.crt`).text,
         nodes,
       }),
     };

@@ -44,7 +44,8 @@ function rotation(world) {
   const { access } = world.state;
   const { nodes } = world.belt;
   const off = nodes.filter((node) => !world.hostOf(node)).map(({ name }) => name);
-  if (off.length === 0 && access.isRotating) Object.assign(access, { roots: access.roots.slice(0, 1), isRotating: false });
+  if (off.length === 0 && access.isRotating)
+    Object.assign(access, { roots: access.roots.slice(0, 1), isRotating: false });
 
   const waiting = access.isRotating ? off : [];
   const counts = { renewed: nodes.length - waiting.length, total: nodes.length };
@@ -91,7 +92,8 @@ export function withAuthority(world, { name, params, machine, credentials }, han
 
   const isFounding = name === 'node.restore' && machine.nodeId === null;
   const result = handler();
-  if (name === 'node.backup') access.backups[new Date().toISOString()] = structuredClone([access.issued, access.revoked]);
+  if (name === 'node.backup')
+    access.backups[new Date().toISOString()] = structuredClone([access.issued, access.revoked]);
   if (!isFounding) return result;
 
   const [issued, revoked] = structuredClone(access.backups[world.belt.restoredFrom]);

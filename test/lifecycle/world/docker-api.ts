@@ -155,7 +155,13 @@ export function dockerApi(world, machine, request) {
   if (kind in world.docker || kind === 'swarm') {
     requireManager(world, machine);
     return kind === 'swarm'
-      ? { ID: SWARM_ID, Version: { Index: 1 }, Spec: { Raft: {} }, DefaultAddrPool: [], ...dockerKeys(world, request, query) }
+      ? {
+          ID: SWARM_ID,
+          Version: { Index: 1 },
+          Spec: { Raft: {} },
+          DefaultAddrPool: [],
+          ...dockerKeys(world, request, query),
+        }
       : swarmObjects(world, request, parts, query);
   }
   if (request.method !== 'GET') return localRequest(world, machine, request, parts);

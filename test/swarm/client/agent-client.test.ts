@@ -74,7 +74,7 @@ test('reports clock skew when an agent rejects the operator, and does not sugges
 test('reports an unfinished rotation, not clock skew, for an operator certificate from the old CA', async () => {
   const harness = new Harness();
   const { endpoint } = await harness.machine('node0');
-  const before = createAuthority(harness.clusterId, Date.now());
+  const before = createAuthority(harness.clusterId, Date.now(), 0);
   const { key, cert } = harness.credentials('operator', 'alice', { ca: before });
   const roots = [harness.ca.certificate, before.certificate];
   const client = createAgentClient({ clusterId: harness.clusterId, key, cert, roots }, { identify: factsOf });

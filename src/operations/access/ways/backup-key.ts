@@ -88,10 +88,14 @@ async function list(look: Look): Promise<Listing> {
 
   const isRetired = retiredIds(ws, BACKUP_KEY).includes(id);
   const common = { by: `backup key ${id}`, rights: 'read every backup, with all keys and secrets', until: null };
-  const operators = (await look.read(readKeyHolders)).filter((name) => name !== 'controller').join(', ');
-  const holders: Holder[] = [{ ...common, who: operators, since: null, status: 'active', end: LOCK_OUT }];
-
   const copies = folders.filter(({ keyId }) => keyId === id).flatMap(({ recipients }) => recipients);
+  const listedBelow = ['controller', ...copies.map((copy) => known.get(copy.id)?.who)];
+  const operators = (await look.read(readKeyHolders)).filter((name) => !listedBelow.includes(name)).join(', ');
+  const holders: Holder[] =
+    operators === '' && copies.length > 0
+      ? []
+      : [{ ...common, who: operators, since: null, status: 'active', end: LOCK_OUT }];
+
   for (const [name, [copy]] of Map.groupBy(copies, (one) => one.id)) {
     const { who = `recipient ${name}`, end = LOCK_OUT } = known.get(name) ?? {};
     holders.push({
