@@ -166,7 +166,9 @@ export class FormerHolder {
       const found = credential.opens
         ? await this.#judgeLogin(credential, entries, machines)
         : await this.#judgeAgeKey(credential, entries, { bucket, access });
-      const isExcused = found === 'works, but is not listed' && access.unknown.length > 0;
+      const isCovered =
+        credential.kind === 'certificate' && access.holders.some(({ by }) => by.startsWith('unlisted certificates'));
+      const isExcused = found === 'works, but is not listed' && (access.unknown.length > 0 || isCovered);
       if (found !== null && !isExcused) lies.push(`${credential.kind} ${credential.id} ${found}`);
     }
     return lies;

@@ -81,7 +81,9 @@ async function tryEverything(simulation) {
     const forbidden = opened.filter((one) => earlier !== null && !earlier.includes(one));
     if (forbidden.length > 0) fail(`was withdrawn, but opens ${forbidden}`);
     if (id === undefined) continue;
-    if (opened.length > 0 && entries.length + unknown.length === 0) fail(`opens ${opened}, but is not listed`);
+    const isCovered = kind === 'certificate' && holders.some(({ by }) => by.startsWith('unlisted certificates'));
+    if (opened.length > 0 && entries.length + unknown.length === 0 && !isCovered)
+      fail(`opens ${opened}, but is not listed`);
     // The current backup key may have no backup yet.
     if (opened.length === 0 && entries.some(({ by, status }) => status === 'active' && !by.startsWith('backup key')))
       fail('is listed, but opens nothing');

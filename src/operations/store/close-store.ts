@@ -26,7 +26,7 @@ async function writeMark(ws: WorkspaceView, to: string, mark: Mark): Promise<Bel
   const write = async (store: StoreClient): Promise<undefined> => {
     while (!(await tryMarking(ws, store, mark))) ws.signal.throwIfAborted();
   };
-  const failure = await oneAtATime(() => withStore(ws, to, STORE_WAIT_MS.required, write)).catch(failureIn);
+  const failure = await oneAtATime(ws, () => withStore(ws, to, STORE_WAIT_MS.required, write)).catch(failureIn);
   ws.signal.throwIfAborted();
   return failure?.reason === NO_BUCKET ? undefined : failure;
 }

@@ -127,5 +127,5 @@ async function fill(ws: WorkspaceView, store: StoreClient, { to, entry, team, re
 
 /** Writes the folder's keys into a store that is empty or closed, or whose newest revision is `replaced`. */
 export function fillStore(ws: WorkspaceView, filling: Filling): Promise<void> {
-  return oneAtATime(() => withStore(ws, filling.to, STORE_WAIT_MS.required, (store) => fill(ws, store, filling)));
+  return oneAtATime(ws, () => withStore(ws, filling.to, STORE_WAIT_MS.required, (store) => fill(ws, store, filling)));
 }

@@ -300,7 +300,7 @@ async function synchronize(ws: Workspace, to: string, declared: DeclaredStore | 
 /** Reads the store again, for a command that has waited for its lease. */
 export async function catchUp(ws: Workspace): Promise<void> {
   const cached = readStoreFile(ws.cluster().files);
-  if (cached !== null) await oneAtATime(() => synchronize(ws, cached.to, null));
+  if (cached !== null) await oneAtATime(ws, () => synchronize(ws, cached.to, null));
 }
 
 /** Gives the store the cluster's current backup key, if only this folder has it. */
@@ -383,9 +383,9 @@ export async function open(base: Workspace, found: FileInFolder | null): Promise
 
   // A cluster moves to another store only with the newest keys of the former one.
   if (cached !== null && cached.to !== to)
-    await oneAtATime(() => synchronize(ws, cached.to, declared)).catch(failureIn);
+    await oneAtATime(ws, () => synchronize(ws, cached.to, declared)).catch(failureIn);
 
-  const opened = await oneAtATime(() => synchronize(ws, to, declared)).catch(failureIn);
+  const opened = await oneAtATime(ws, () => synchronize(ws, to, declared)).catch(failureIn);
   if (isBeltError(opened)) return useCache(ws, to, opened);
   if (opened === null) return;
 
@@ -425,7 +425,7 @@ export async function openShared(ws: Workspace, identities: Identities | null): 
   if (newest === null || head?.isRemoved || (head && head.clusterId !== ws.cluster().tag.clusterId)) return;
 
   const synced = (): Promise<Opened | null> => synchronize(ws.with({ dryRun: false }), declared.to, declared);
-  const opened = isBeltError(newest) ? newest : await oneAtATime(synced).catch(failureIn);
+  const opened = isBeltError(newest) ? newest : await oneAtATime(ws, synced).catch(failureIn);
   if (opened === null) return;
   if (!isBeltError(opened) && opened.own.role === 'operator') return ensureMemberCertificate(ws, opened.own.name);
 

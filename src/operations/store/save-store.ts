@@ -1,6 +1,6 @@
 /** Appends to a folder's own store. Each write builds on the newest revision, and starts over if another writer came first. */
 import path from 'node:path';
-import pLimit from 'p-limit';
+import pLimit, { type LimitFunction } from 'p-limit';
 
 import { BeltError, failureIn } from '../../errors.ts';
 import { type Facts, newestFacts } from '../../planning/facts/fact.ts';
@@ -37,8 +37,12 @@ import {
   rolledBack,
 } from './store-errors.ts';
 
+const queues = new WeakMap<object, LimitFunction>();
+
 /** A command also uploads in the background, and its writes share `store.json`. */
-export const oneAtATime = pLimit(1);
+export function oneAtATime<T>(ws: WorkspaceView, act: () => Promise<T>): Promise<T> {
+  return queues.getOrInsertComputed(ws.grants, () => pLimit(1))(act);
+}
 
 /** What a new revision changes, apart from the location. */
 export interface StoreChange {
@@ -219,7 +223,7 @@ export async function changeStore(ws: WorkspaceView, change: StoreChange, waitMs
   const { files } = ws.cluster();
   if (readStoreFile(files) !== null && changesKeys(change)) await askManagers(ws);
 
-  await oneAtATime(async () => {
+  await oneAtATime(ws, async () => {
     const cached = readStoreFile(files);
     if (cached === null) return;
 

@@ -1,6 +1,6 @@
 /** Describes the changes of facts for the journal. Pure. */
 import { canonicalJson, type Facts, isSameValue, RETIRED_PREFIX, UNFINISHED_FACT } from './fact.ts';
-import { IN_USE_FACT } from './withdrawals.ts';
+import { IN_USE_FACT, RESTORED_ROOTS } from './withdrawals.ts';
 
 /** The action of the journal's entries for settings. */
 export const SETTING_ACTION = 'setting';
@@ -9,6 +9,7 @@ export const SETTING_ACTION = 'setting';
 const BOOKKEEPING = [
   UNFINISHED_FACT,
   IN_USE_FACT,
+  RETIRED_PREFIX + RESTORED_ROOTS,
   'cluster-file',
   'cluster-file-holders',
   'backup-places',

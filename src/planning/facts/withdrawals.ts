@@ -42,6 +42,9 @@ export function retiredIn(facts: Facts, withdrawal: string): string[] {
   return v.is(Ids, value) ? value : [];
 }
 
+/** The list of CAs that a restore has brought back. They may have signed certificates that its backup lacks. */
+export const RESTORED_ROOTS = 'restored-ca';
+
 export function inUseIn(facts: Facts): IdsByWithdrawal {
   const value = facts[IN_USE_FACT]?.value;
   return v.is(IdsByWithdrawal, value) ? value : {};

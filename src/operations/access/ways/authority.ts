@@ -5,6 +5,7 @@ import { readPem } from '../../../certs/authority.ts';
 import { signedByOne } from '../../../certs/identity.ts';
 import { gather } from '../../../concurrency/fan-out.ts';
 import { cmd } from '../../../hint.ts';
+import { RESTORED_ROOTS } from '../../../planning/facts/withdrawals.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { CertificateRow } from '../../../schemas/shapes.ts';
 import { keysRecord } from '../../../swarm/records/keys.ts';
@@ -51,8 +52,27 @@ async function holderOfRoot(look: Look, root: string): Promise<Holder> {
   };
 }
 
+function holdersSinceBackup({ ws }: Look, root: string): Holder[] {
+  const id = keyDigestOf(root);
+  if (!retiredIds(ws, RESTORED_ROOTS).includes(id)) return [];
+
+  const holder: Holder = {
+    who: 'anyone who got one after the restored backup',
+    by: `unlisted certificates of CA ${id}`,
+    rights: 'those of an operator, a reader or a deploy token',
+    since: null,
+    until: null,
+    status: 'active',
+    end: cmd`belt certs rotate`,
+  };
+  return [holder];
+}
+
 async function listAuthorities(look: Look): Promise<Listing> {
-  const holders = await gather(await trustedRoots(look), 1, async (root) => [await holderOfRoot(look, root)]);
+  const holders = await gather(await trustedRoots(look), 1, async (root) => [
+    await holderOfRoot(look, root),
+    ...holdersSinceBackup(look, root),
+  ]);
   const hasRotated = retiredIds(look.ws, AUTHORITY).length > 0 && (await look.swarm.formed());
   const outsiders = hasRotated ? await findOutsiders(look.swarm) : [];
   if (outsiders.length === 0) return { holders };

@@ -1,11 +1,11 @@
 /** A restore may only have keys that were retired after its backup. It starts the services first, and then replaces them. */
 import { BeltError, failureIn } from '../../../errors.ts';
-import { RETIRED_PREFIX } from '../../../planning/facts/fact.ts';
-import { readFactsCache } from '../../../workspace/facts/cache.ts';
+import { RESTORED_ROOTS } from '../../../planning/facts/withdrawals.ts';
 import { doWork, recordAccess } from '../../../workspace/withdrawals.ts';
 import type { Workspace } from '../../../workspace/workspace.ts';
 import { hasStore } from '../../../workspace/write-keys.ts';
 import { dueSteps, dueWithdrawals, tryWithdrawals, unfinishedError } from '../../access/finish-withdrawals.ts';
+import { rootIds } from '../../access/replace-authority.ts';
 import { BACKUP_WORK, findRetired } from '../../access/retire-keys.ts';
 import { WAYS_IN, withdrawalsOf } from '../../access/ways.ts';
 import { saveKeys } from '../../backup-store/saved-keys.ts';
@@ -15,7 +15,7 @@ const PAUSED = withdrawalsOf(WAYS_IN.filter(({ restore }) => restore === 'paused
 
 /** Makes the replacement of every retired key in use due, so that status reports it even if the restore fails later. */
 export async function noteRetiredKeys(ws: Workspace): Promise<void> {
-  if (!Object.keys(readFactsCache(ws).facts).some((key) => key.startsWith(RETIRED_PREFIX))) return;
+  await recordAccess(ws, { retired: { [RESTORED_ROOTS]: rootIds(ws.cluster().files) } });
 
   const retired = await findRetired(ws, [...REPLACED, ...PAUSED]);
   const due = retired.filter((one) => !dueWithdrawals(ws).includes(one)).map(({ id }) => id);
