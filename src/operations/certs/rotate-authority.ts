@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createAuthority, exportKey, readPem, type Authority } from '../../certs/authority.ts';
 import { generationOf, signedByOne } from '../../certs/identity.ts';
 import { realPace } from '../../concurrency/clock.ts';
-import { whileFailing } from '../../concurrency/poll.ts';
+import { lookFor, whileFailing } from '../../concurrency/poll.ts';
 import { BeltError, isBeltError } from '../../errors.ts';
 import type { ClusterFiles } from '../../state/cluster.ts';
 import type { Step } from '../../planning/steps/step.ts';
@@ -38,6 +38,8 @@ type Status = CallResult<'ca.status'>;
 const LOOK_MS = 300;
 /** How long an election in between may take, ms. */
 const ELECTION = { forMs: 10_000, everyMs: LOOK_MS } as const;
+/** The managers stop waiting for a node that is down within this time, ms. */
+const DISTRIBUTION = { forMs: 30_000, everyMs: LOOK_MS } as const;
 /** How long another command's lock is waited for, ms. */
 const LOCKED = { forMs: 60_000, everyMs: LOOK_MS } as const;
 
@@ -68,8 +70,15 @@ export async function rotateAuthority(ctx: Workspace, options: RotationOptions):
 /** The managers finish a rotation by themselves, and then reject this folder's certificate. This replaces it. */
 export async function followRotation(ws: Workspace): Promise<void> {
   const next = readNextAuthority(ws.cluster().files, ws.ports.env[CA_PASSPHRASE] || undefined);
-  if (next === null) return;
-  await asEither(ws, next, () => withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('ca.status', {})));
+  if (next === null || ws.choice.dryRun) return;
+
+  const read = (): Promise<Status> => withSwarm(ws, ws.cluster(), (swarm) => swarm.cluster('ca.status', {}));
+  const distributed = async (): Promise<Status | null> => {
+    const status = await asEither(ws, next, read);
+    return status.phase === 'trust' ? null : status;
+  };
+  const status = await lookFor(distributed, DISTRIBUTION, ws.signal);
+  if (status?.roots?.some((root) => root.trim() === next.certificate.trim())) await changeOver(ws, next);
 }
 
 async function rotate(ctx: Workspace, options: RotationOptions, report: Report): Promise<Status> {
