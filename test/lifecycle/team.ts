@@ -168,7 +168,10 @@ export function generateTeam(seed, count) {
     ...setUp(declare({ members: { alice: 'operator', bob: 'operator' } }), 'apply', 'backup create --to @bucket'),
     ...Array.from({ length: count }, () => random.pick(all)()).flat(),
     { do: 'discard-checkout', by: 'bob' },
+    { belt: 'swarm nodes', by: 'alice', exit: 0 },
     { do: 'team-loses-quorum', by: 'bob' },
+    // The workers survive a rebuild, also in a folder that learns of it from the store.
+    { belt: 'backup create', by: 'alice', exit: 0 },
   ];
   return { managers: 3, regions: ['a', 'b', 'c'], steps };
 }

@@ -50,12 +50,22 @@ function newerMachines(main: ClusterState, other: ClusterState): Set<string> {
   return new Set(newer.map(({ name }) => name));
 }
 
-/** Revocations, facts and deferred work are never lost. The machines of another generation are dropped. */
+/**
+ * The store's machines of another generation are dropped. The folder keeps its own, because the store lists no workers,
+ * and these survive a rebuild. A record that leaves a folder counts as a removal, which the managers would learn.
+ */
+function machinesToAdd(main: Location, rest: Location, own: Location): Set<string> {
+  if (generationOf(main) === generationOf(rest)) return newerMachines(main.state, rest.state);
+  if (rest !== own) return new Set();
+  return new Set(Object.keys(own.state.machines).filter((name) => !Object.hasOwn(main.state.machines, name)));
+}
+
+/** Revocations, facts and deferred work are never lost. */
 export function mergeLocations(sides: Sides): Location {
   const main = newerSide(sides, 'managers');
   const rest = main === sides.own ? sides.stored : sides.own;
 
-  const added = generationOf(main) === generationOf(rest) ? newerMachines(main.state, rest.state) : new Set<string>();
+  const added = machinesToAdd(main, rest, sides.own);
   const byMachine = <T>(own: Record<string, T>, others: Record<string, T>): Record<string, T> => ({
     ...only(own, (name) => !added.has(name)),
     ...only(others, (name) => added.has(name)),
