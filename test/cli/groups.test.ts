@@ -134,6 +134,10 @@ test('refuses to create a cluster that already exists in the cloud with another 
     });
   expect(first.cloud.names()).toEqual(['mg0', 'mg1', 'mg2']);
 
+  const { exit, stdout } = await second.belt('doctor');
+  expect(exit).not.toBe(0);
+  expect(stdout.match(/second cluster +mg\d/g)).toHaveLength(3);
+
   // A copy of the first directory's state is the same cluster, even if its records are older than the machines.
   rmSync(path.join(second.folder, '.belt'), { recursive: true });
   cpSync(path.join(first.folder, '.belt'), path.join(second.folder, '.belt'), { recursive: true });

@@ -11,7 +11,7 @@ import { FormerHolder } from '../access/former-holder.ts';
 import { QUICK } from './applications/kit.ts';
 import { installPackage } from './installed-package.ts';
 import { startMinio } from './minio.ts';
-import { startRegistry } from './npm-registry.ts';
+import { lastingAddress, startRegistry } from './npm-registry.ts';
 import { Session } from './session.ts';
 import { writeWebContext } from './stack-images.ts';
 import { sh, skipReason } from './stage.ts';
@@ -89,8 +89,7 @@ describe.skipIf(skipReason !== null)('a former holder', { timeout: 1_200_000 }, 
     writeFileSync(`${user.folder}/belt.cluster.yml`, CLUSTER_FILE);
     await user.belt('apply --yes');
 
-    const gateway = (await user.on('mg0', "ip route | awk '/^default/ { print $3 }'")).trim();
-    store = await startMinio(`${user.folder}/minio`, gateway);
+    store = await startMinio(`${user.folder}/minio`, lastingAddress());
     Object.assign(user.env, store.env);
     const key = { id: store.env.AWS_ACCESS_KEY_ID, secret: store.env.AWS_SECRET_ACCESS_KEY };
     const place = { bucket: 'backups', endpoint: store.url, region: 'us-east-1' };

@@ -47,8 +47,13 @@ export async function startRegistry({ host = '127.0.0.1', upstream = null } = {}
   return registry;
 }
 
+/** An address that the machines can reach. Unlike a cluster's gateway, it outlasts the removal of the last machine. */
+export function lastingAddress() {
+  execFileSync('ip', ['address', 'replace', `${MIRROR_ADDRESS}/32`, 'dev', 'lo']);
+  return MIRROR_ADDRESS;
+}
+
 /** A registry that this computer's npm and the machines of the docker driver can both use. */
 export async function startMirror() {
-  execFileSync('ip', ['address', 'replace', `${MIRROR_ADDRESS}/32`, 'dev', 'lo']);
-  return startRegistry({ host: MIRROR_ADDRESS, upstream: await npmRegistry() });
+  return startRegistry({ host: lastingAddress(), upstream: await npmRegistry() });
 }

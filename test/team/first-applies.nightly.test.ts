@@ -35,3 +35,25 @@ test.for(Object.keys(EVERY_CLOUD))('%s creates each machine once', { timeout: 30
   expect(loser).toMatchObject({ code: 5, stderr: expect.stringContaining('is changing the cluster') });
   expect(cloud.machines()).toBe(8);
 });
+
+test('without a store, apply and doctor report the second cluster', { timeout: 300_000 }, async () => {
+  const team = await startTeam({ topology: '1/1', usesBucket: false });
+  onTestFinished(() => team.close());
+  delete team.file.store;
+  delete team.file.members;
+
+  // Each command orders its machines only after both have found no cluster.
+  const folders = ['admin', 'bob'].map((who) => team.checkout(who));
+  const barrier = `#!/bin/sh\ntouch ${team.root}/ready.$$\nuntil [ $(ls ${team.root}/ready.* | wc -l) -gt 1 ]; do sleep 0.1; done\n`;
+  for (const { folder, belt } of folders) {
+    mkdirSync(path.join(folder, '.belt/hooks'), { recursive: true, mode: 0o700 });
+    writeFileSync(path.join(folder, '.belt/hooks/pre-create'), barrier, { mode: 0o700 });
+    await belt('cluster config --trust --yes');
+  }
+  const applies = await Promise.all(folders.map(({ belt }) => belt('apply --yes')));
+
+  for (const { stderr } of applies) expect(stderr).toContain('local has a second cluster shop');
+  expect(await folders[0].belt('doctor')).toMatchObject({ code: 1, stdout: expect.stringContaining('second cluster') });
+  await folders[1].done('destroy --yes');
+  await folders[0].done('doctor');
+});

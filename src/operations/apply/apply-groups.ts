@@ -58,6 +58,7 @@ import { pendingError } from '../groups/pending.ts';
 import { isMigration, joinersIn, migrateToMesh, planMeshMigration } from '../upgrade/secure-network.ts';
 import { requireCurrentSshKey } from '../../workspace/current-keys.ts';
 import type { RoundOptions } from '../groups/run-round.ts';
+import { warnOfOtherCluster } from '../orders/same-name-cluster.ts';
 import { requireExpected } from './plan-digest.ts';
 import { refuseSettings } from './refuse-settings.ts';
 import { requireKeys } from './require-keys.ts';
@@ -213,6 +214,7 @@ export async function applyGroups(
   if (ws.choice.dryRun) return plan;
 
   const { groupState, declared } = ctx;
+  const isFirst = !clusterExists(ctx.ws.home, ctx.ws.clusterName);
   await request.prepare?.();
   if (plan.steps.some(isMigration)) await migrateForJoins(ctx, plan);
 
@@ -240,6 +242,7 @@ export async function applyGroups(
   await reconcile(withOwnLogins(ctx, plan), { ...request, expected }, runs, storeDeclaration);
 
   for (const { finish, input } of runs) await finish?.(input);
+  if (isFirst) await warnOfOtherCluster(ctx.ws);
   await warnWithoutAutoscaler(ctx);
   await awaitDockerManagers(ctx.ws, null);
   // A command that edits the file promises only its own change.

@@ -18,6 +18,7 @@ import { clusterDrivers } from '../../workspace/inventory/clouds.ts';
 import { noCluster } from '../../workspace/no-cluster.ts';
 import { type Finding, machineFindings } from './findings.ts';
 import { examineNodes } from './node-findings.ts';
+import { findOtherCluster } from '../orders/same-name-cluster.ts';
 import { misconfiguredDrivers } from '../machines/driver-scope.ts';
 import { KINDS } from '../resources/kinds.ts';
 import type { CloudResource, DataResource } from '../declaration/resource-kind.ts';
@@ -105,6 +106,8 @@ async function orphanFindings(
   const findings: Finding[] = [];
   for (const driver of drivers.filter((name) => !down.some((one) => one.driver === name))) {
     try {
+      findings.push(...(await findOtherCluster(ctx, await ctx.driver(driver))).map(ofSecondCluster));
+
       const orphans: CloudResource[] = [];
       for (const { removal } of KINDS) orphans.push(...((await removal?.orphans(ctx, cluster, driver)) ?? []));
       for (const resource of orphans) {
@@ -128,6 +131,12 @@ async function orphanFindings(
 function unusedData(driver: string, { kind, name, id, region, details, removeCommand }: DataResource): Finding {
   const next = `${formatCommand(removeCommand)} # if you no longer need its data (${details})`;
   return { about: 'data', document: { finding: `orphaned ${kind}`, name, driver, id, region, next } };
+}
+
+function ofSecondCluster({ name, driver, id, region }: Machine): Finding {
+  const next =
+    'belt destroy --dry-run # another directory has created a cluster with this name; destroy one of the two from its own directory';
+  return { about: 'cloud', document: { finding: 'second cluster', name, driver, id, region, next } };
 }
 
 function unlisted({ name, driver, id, region }: Machine): Finding {

@@ -14,6 +14,7 @@ export interface FindingDocument {
     | 'missing machine'
     | 'unlisted machine'
     | 'doubled name'
+    | 'second cluster'
     | 'cloud is down'
     | `orphaned ${string}`
     | `${CloudPart['state']} part`

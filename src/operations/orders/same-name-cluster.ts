@@ -1,11 +1,14 @@
 /** Detects an unknown cluster with the same name in the cloud. It is probably this cluster, created elsewhere. */
 import { isBilled } from '../../../drivers/registry.ts';
-import { BeltError, cmd } from '../../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../../errors.ts';
 import { clusterExists, viewCluster } from '../../state/cluster.ts';
 import { DEFAULT_CLUSTER } from '../../state/home.ts';
-import type { ClusterName, ClusterTag, Machine } from '../../machines/machine.ts';
+import { usesOwnServers } from '../../machines/driver-traits.ts';
+import { isSameMachine } from '../../machines/identity.ts';
+import { type ClusterName, type ClusterTag, type Machine, machineKey } from '../../machines/machine.ts';
 import { type Driver, ListedInPart } from '../../provision/driver.ts';
 import { compressNames } from '../../range/compress.ts';
+import { clusterDrivers } from '../../workspace/inventory/clouds.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { mayNameStore } from '../../workspace/key-store-port.ts';
 
@@ -40,6 +43,32 @@ export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): 
     `${message}\nTo manage that cluster, copy .belt/${name} from that directory to this one, or use belt swarm adopt USER@MANAGER if it is lost. Otherwise use another name.`,
     { hint: { commands: [cmd`belt swarm adopt --help`, cmd`belt cluster new ${name.slice(0, 30)}-2`] } },
   );
+}
+
+/** The machines of another cluster with this name. Without a store, nothing stops two first applies at the same time. */
+export async function findOtherCluster(ws: WorkspaceView, driver: Driver): Promise<Machine[]> {
+  if (usesOwnServers(driver.name) || (ws.clusterName === DEFAULT_CLUSTER && !isBilled(driver.name))) return [];
+
+  const { state, tag } = ws.cluster();
+  const named = await driver.list({ cluster: ws.clusterName, clusterId: null }, ws.signal);
+  const unrecorded = named.filter((machine) => !isSameMachine(machine, state.machines[machine.name]));
+  if (unrecorded.length === 0) return [];
+
+  const own = new Set((await driver.list(tag, ws.signal)).map(machineKey));
+  return unrecorded.filter((machine) => !own.has(machineKey(machine)));
+}
+
+export async function warnOfOtherCluster(ws: WorkspaceView): Promise<void> {
+  for (const driver of await clusterDrivers(ws, ws.cluster())) {
+    const others = await findOtherCluster(ws, driver).catch(failureIn);
+    if (isBeltError(others) || others.length === 0) continue;
+
+    const names = compressNames([...new Set(others.map(({ name }) => name))]);
+    ws.tell(
+      'machines_billed',
+      `${driver.name} has a second cluster ${ws.clusterName}, created from another directory: ${names}. Run belt destroy in one of the two directories.`,
+    );
+  }
 }
 
 /** Lists machines, and returns partial results if a region is unreachable. */
