@@ -185,6 +185,11 @@ export const SAMPLES = {
       expect((await cluster.read('plan')).resources.filter(({ kind }) => kind === 'firewall')).toEqual([]),
   },
 
+  withdrawals: {
+    works: async (cluster) =>
+      expect((await cluster.read('access')).holders.filter(({ status }) => status === 'withdrawn')).toEqual([]),
+  },
+
   members: {
     file: {},
     async open(cluster) {

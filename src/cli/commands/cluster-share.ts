@@ -38,7 +38,9 @@ export const exportFile = defineCommand({
     }
     if (summary.leftOut.length > 0)
       ctx.ui.note(`Not included: ${summary.leftOut.join(', ')}. Use --with-keys to include secrets.`);
-    ctx.ui.note(`To revoke this access, run: belt certs revoke ${summary.operator}`);
+    ctx.ui.note(
+      `To revoke this access, run: belt ${withKeys ? 'access lock-out' : `certs revoke ${summary.operator}`}`,
+    );
   },
 });
 

@@ -40,7 +40,7 @@ async function findUnfinished({ ws }: CheckContext): Promise<CheckResult> {
   const steps = hasWork(ws) ? (await finishing()).dueSteps(ws) : [];
   return {
     problems: steps.map(({ id, summary }) =>
-      problemOf(`unfinished/${id}`, `A withdrawal of access has yet to ${summary}`),
+      problemOf(`unfinished/${id}`, `Access that was taken away may still work. Still to do: ${summary}`),
     ),
   };
 }

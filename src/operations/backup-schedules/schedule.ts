@@ -18,6 +18,7 @@ import type { Workspace } from '../../workspace/workspace.ts';
 import { ensureController } from '../controller/ensure-controller.ts';
 import type { SecretChange } from '../controller/setup.ts';
 import type { OpenDestination, WriterTarget } from '../backup-store/destination.ts';
+import { listDestination } from '../backup-store/all-destinations.ts';
 import { rememberLocation, shareKey } from '../backup-store/destination.ts';
 import { testStore, isStoreUrl } from '../backup-store/store-access.ts';
 import { openForWriting, type WriteChoice } from './write-destination.ts';
@@ -153,6 +154,7 @@ export async function setBackupSchedule(ws: Workspace, options: ScheduleOptions)
   const secrets = [secret, await formerKeysSecret(ws, destination, options.identity)];
   await ensureController(ws, { purpose: 'run scheduled backups', secrets, confirmed });
   await shareKey(ws, destination, recipients);
+  await listDestination(ws, destination);
   const entry = entryFor(given, destination);
   const schedule = { entry, everyMs: durationMs(entry.every), declared: options.isDeclared ? given : null };
   const { dueAt } = await withSwarm(ws, ws.cluster(), (swarm) =>

@@ -51,13 +51,9 @@ export function refuseRetiredKey(ws: WorkspaceView, keys: WriterKeys): void {
         text: 'Copy the current key from your safe, or import an export with --with-keys.',
       },
     });
-  throw new BeltError(
-    'refused',
-    'Backups are paused, because their key is retired. Run belt access finish to replace it',
-    {
-      hint: cmd`belt access finish`,
-    },
-  );
+  throw new BeltError('refused', 'Backups are paused until belt access finish has replaced their retired key', {
+    hint: cmd`belt access finish`,
+  });
 }
 
 export function sharedDestination(ws: WorkspaceView): SharedDestination | undefined {

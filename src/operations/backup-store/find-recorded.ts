@@ -77,7 +77,12 @@ export function backupFinder(origin: WorkspaceView, limitMs: number): (backup: R
     const shared = sharedDestination(ws);
     return { location: to, shared: shared && to.startsWith(shared.to) ? shared : undefined };
   };
-  const catalogIn = memoize(async (to: string) => listFullBackups(await openDestination(ws, choiceOf(to))));
+  const catalogIn = memoize(async (to: string) => {
+    const opened = await openDestination(ws, choiceOf(to));
+    // Without this folder's key, the location leads to the folder of another one.
+    if (opened.to !== to) throw new BeltError('config', `This folder lacks the backup key of ${to}`);
+    return listFullBackups(opened);
+  });
   const manifestsIn = memoize(async (to: string): Promise<string[]> => {
     const root = await filesAt(ws, to, choiceOf(to));
     const listed = await root.within(clusterFolderName(ws.cluster().tag.clusterId)).list('catalog');

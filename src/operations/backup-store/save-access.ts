@@ -10,10 +10,13 @@ import { lastingRevocations, storeAccessFacts, storeRevocations } from '../../sw
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { hasSwarm, withSwarm } from '../../workspace/swarm-session.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
+import { allDestinations } from './all-destinations.ts';
 import { sharedDestination, sharedKey } from './backup-facts.ts';
 import {
+  baseOf,
   cachedDestination,
   type DestinationChoice,
+  isInBeltFolder,
   openDestination,
   ownDirectory,
   unapprovedDirectory,
@@ -67,17 +70,22 @@ async function writeToAllKeys(ws: WorkspaceView, choice: DestinationChoice, know
 
 /** An earlier destination may be gone for good, so its failure does not fail the command. */
 async function saveToEarlier(ws: WorkspaceView, current: string | undefined, known: Revocations): Promise<void> {
-  for (const location of usedLocations(ws).filter((one) => one !== current)) {
-    if (!isStoreUrl(location) && !existsSync(location)) continue;
-
-    const bounded = ws.with({}, { signal: within(EARLIER_MS, ws.signal) });
-    const failure = await writeToAllKeys(bounded, { location }, known).catch(asBeltError);
-    ws.signal.throwIfAborted();
-    if (failure !== undefined && failure.reason !== 'not_found')
+  for (const choice of allDestinations(ws).filter(({ location }) => baseOf(location) !== baseOf(current ?? ''))) {
+    const { location } = choice;
+    const warn = (why: string): void =>
       ws.tell(
         'old_backup',
-        `Failed to update the earlier destination ${location}, so a restore from there would undo this change: ${failure.message}`,
+        `Failed to update the earlier destination ${location}, so a restore from there would undo this change: ${why}`,
       );
+    if (!isStoreUrl(location) && !existsSync(baseOf(location))) {
+      if (!isInBeltFolder(ws, location)) warn('it is on another computer, is not mounted, or was deleted');
+      continue;
+    }
+
+    const bounded = ws.with({}, { signal: within(EARLIER_MS, ws.signal) });
+    const failure = await writeToAllKeys(bounded, choice, known).catch(asBeltError);
+    ws.signal.throwIfAborted();
+    if (failure !== undefined && failure.reason !== 'not_found') warn(failure.message);
   }
 }
 

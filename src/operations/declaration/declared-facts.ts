@@ -93,6 +93,14 @@ const HOLDER_KEY = /(^|\.)(ssh_keys|ssh_key_fingerprint|open|member_addresses)$/
 /** The digests of their values in the file that was last applied. */
 const HOLDERS_FACT = 'cluster-file-holders';
 
+function holderDigests(ws: WorkspaceView): Record<string, string> {
+  const digests = readFactsCache(ws).facts[HOLDERS_FACT]?.value;
+  return v.is(v.record(v.string(), v.string()), digests) ? digests : {};
+}
+
+/** Whether the last applied file has this key. Only for the keys that admit somebody. */
+export const isSetByFile = (ws: WorkspaceView, key: string): boolean => key in holderDigests(ws);
+
 /**
  * A key that a file omits keeps its value. These keys are removed instead if the last applied file has set that value,
  * because deleting the line must end the access.
@@ -100,7 +108,7 @@ const HOLDERS_FACT = 'cluster-file-holders';
 function deletedHolders(ws: WorkspaceView, values: FactValues): { config: Declared['config']; facts: FactValues } {
   const { facts } = readFactsCache(ws);
   const before = facts[HOLDERS_FACT]?.value;
-  const deleted = Object.entries(v.is(v.record(v.string(), v.string()), before) ? before : {})
+  const deleted = Object.entries(holderDigests(ws))
     .filter(([key, digest]) => !(key in values) && valueDigest(facts[key]?.value) === digest)
     .map(([key]) => key.split('.'));
 

@@ -73,9 +73,12 @@ async function findMember(ws: Workspace, name: string | undefined): Promise<Stol
   const problem = name === undefined ? 'Specify whose computer it was' : `${name} is not a member of the store`;
   throw new BeltError(
     'usage',
-    `${problem}. A member's key would open the new keys. Members: ${Object.keys(members).join(', ')}`,
+    `${problem}. Otherwise the stolen member key still opens the store. Members: ${Object.keys(members).join(', ')}`,
     {
-      hint: { commands: [cmd`belt access`], text: `If it was nobody's, specify your own name, ${own.name}.` },
+      hint: {
+        commands: [cmd`belt access`],
+        text: `If the computer had no member's key, specify your own name, ${own.name}.`,
+      },
     },
   );
 }
@@ -167,7 +170,7 @@ export async function lockOut(ws: Workspace, { name, timeoutMs }: LockOutRequest
   if (member === null && name !== undefined)
     await withSwarm(ws, ws.cluster(), (swarm) => revokeByName(ws, swarm, [name]));
 
-  const tellsLeftovers = readStoreFile(ws.cluster().files)?.removal == null;
+  const tellsLeftovers = !isReader(member) && readStoreFile(ws.cluster().files)?.removal == null;
   await finishAll(ws, { timeoutMs });
   if (tellsLeftovers) ws.tell('member_left', await describeLeftovers(ws));
   if (recipients.length > 0 && !isReader(member))

@@ -109,11 +109,14 @@ function adviseMember(ws: Workspace, error: unknown): unknown {
   if (!isOtherCa || !clusterExists(ws.home, ws.clusterName) || !hasStore(ws)) return error;
 
   const { code, machine, reason } = error;
-  return new BeltError(code, "The managers have another CA than this command's copy of the store", {
+  return new BeltError(code, "The managers' CA has changed since this folder last read the store", {
     machine,
     reason,
     cause: error,
-    hint: { rerun: true, text: 'If that fails too, the store was rolled back. Run belt apply in a current folder.' },
+    hint: {
+      rerun: true,
+      text: 'If the rerun fails too, you were removed, or the store was rolled back. Ask an operator to run belt apply in a current folder.',
+    },
   });
 }
 

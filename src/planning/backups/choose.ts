@@ -231,7 +231,7 @@ export const noBackups = (location: string): BeltError =>
 export function listCommand({ location, identity }: Pick<BackupRequest, 'location' | 'identity'>): Command {
   const from = location === undefined ? [] : ['--from', location];
   const key = identity === undefined ? [] : ['--identity', identity];
-  return cmd`belt backup ls ${[...from, ...key]}`;
+  return [...cmd`belt backup ls`, ...from, ...key];
 }
 
 function whyUnusable(entry: ListEntry, { entries }: Catalog<ListEntry>, request: BackupRequest): BeltError | null {

@@ -1,6 +1,6 @@
 /** Describes the changes of facts for the journal. Pure. */
 import { canonicalJson, type Facts, isSameValue, RETIRED_PREFIX, UNFINISHED_FACT } from './fact.ts';
-import { IN_USE_FACT, RESTORED_ROOTS } from './withdrawals.ts';
+import { DESTINATIONS, IN_USE_FACT, RESTORED_ROOTS } from './withdrawals.ts';
 
 /** The action of the journal's entries for settings. */
 export const SETTING_ACTION = 'setting';
@@ -10,6 +10,7 @@ const BOOKKEEPING = [
   UNFINISHED_FACT,
   IN_USE_FACT,
   RETIRED_PREFIX + RESTORED_ROOTS,
+  RETIRED_PREFIX + DESTINATIONS,
   'cluster-file',
   'cluster-file-holders',
   'backup-places',

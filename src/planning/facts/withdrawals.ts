@@ -42,6 +42,8 @@ export function retiredIn(facts: Facts, withdrawal: string): string[] {
   return v.is(Ids, value) ? value : [];
 }
 
+/** The list of backup destinations, once there are several. A withdrawal is recorded in each of them. */
+export const DESTINATIONS = 'destinations';
 /** The list of CAs that a restore has brought back. They may have signed certificates that its backup lacks. */
 export const RESTORED_ROOTS = 'restored-ca';
 

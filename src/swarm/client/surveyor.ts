@@ -374,7 +374,7 @@ export class Surveyor {
     if (!hasQuorum(survey)) return null;
     const names = compressNames(survey.voters.map(({ name }) => name));
     this.#warnOnce(
-      `None of the previously known managers is still a manager. Using ${names}, which report that they now manage the swarm.`,
+      `None of the previously known managers is still a manager. Using the managers that the machines now report: ${names}.`,
     );
     // No previously trusted manager has listed these managers, so they must receive no secrets.
     return { ...survey, agreed: false };

@@ -59,7 +59,7 @@ function holdersSinceBackup({ ws }: Look, root: string): Holder[] {
   const holder: Holder = {
     who: 'anyone who got one after the restored backup',
     by: `unlisted certificates of CA ${id}`,
-    rights: 'those of an operator, a reader or a deploy token',
+    rights: 'act as an operator, a reader or a deploy token',
     since: null,
     until: null,
     status: 'active',
@@ -110,7 +110,7 @@ async function listNodes(look: Look): Promise<Listing> {
 
 const rotation: Withdrawal = {
   id: AUTHORITY,
-  summary: "replace belt's CA, which ends every export and deploy token",
+  summary: "replace belt's CA (then issue new exports and deploy tokens)",
   sharedKeys: (ws) => Promise.resolve(rootIds(ws.cluster().files)),
   finish: (ws, { timeoutMs }) => finishAuthority(ws, timeoutMs),
 };

@@ -9,13 +9,9 @@ import type { Workspace } from '../../../workspace/workspace.ts';
 import { sharedStore } from '../../../workspace/write-keys.ts';
 import { ownCertificate } from '../../../workspace/cluster-credentials.ts';
 import { currentKeyId, replaceBackupKey } from '../../backup-schedules/replace-key.ts';
+import { allDestinations } from '../../backup-store/all-destinations.ts';
 import { BACKUP_KEY, REPLACE_BACKUP_KEY, sharedKey } from '../../backup-store/backup-facts.ts';
-import {
-  cachedDestination,
-  type DestinationChoice,
-  recipientId,
-  usedLocations,
-} from '../../backup-store/destination.ts';
+import { cachedDestination, type DestinationChoice, recipientId } from '../../backup-store/destination.ts';
 import { type KeyFolder, listKeyFolders } from '../../backup-store/key-folders.ts';
 import { hasBackups } from '../../backup-store/save-access.ts';
 import { isStoreUrl } from '../../backup-store/store-access.ts';
@@ -47,8 +43,8 @@ interface Folders {
 /** An earlier destination may be gone for good, and a reader may lack the bucket's credentials. */
 async function readFolders(ws: Workspace): Promise<Folders> {
   const current = cachedDestination(ws);
-  const earlier = usedLocations(ws).filter((one) => isStoreUrl(one) || existsSync(one));
-  const choices: DestinationChoice[] = [current, ...earlier.map((location) => ({ location }))];
+  const earlier = allDestinations(ws).filter(({ location }) => isStoreUrl(location) || existsSync(location));
+  const choices: DestinationChoice[] = [current, ...earlier];
   const isReader = ownCertificate(ws.cluster().files).role === 'reader';
 
   const found: Folders = { folders: [], unread: [] };
@@ -102,7 +98,7 @@ async function list(look: Look): Promise<Listing> {
       ...common,
       who,
       since: copy?.storedAt ?? null,
-      status: known.has(name) ? 'active' : 'foreign',
+      status: 'active',
       end,
     });
   }

@@ -6,6 +6,8 @@ import { type Command, cmd, quotation } from '../../../hint.ts';
 import { compressNames } from '../../../range/compress.ts';
 import type { MachineRecord } from '../../../state/state.ts';
 import { authorizedKeysRecord } from '../../../swarm/records/keys.ts';
+import { ownCertificate } from '../../../workspace/cluster-credentials.ts';
+import { isSetByFile } from '../../declaration/declared-facts.ts';
 import { RemoteAccess } from '../../../workspace/remote-access.ts';
 import type { Holder, Look, Unread } from '../../declaration/way-in.ts';
 import { blobOf, editKeys, onMachines } from '../../hosts/authorized-keys.ts';
@@ -18,6 +20,9 @@ import {
   PERSONAL_MARK,
 } from '../../hosts/key-owners.ts';
 import { knownKeys, removalCommand } from '../../hosts/personal-keys.ts';
+
+/** `isDeclared` if the cluster file has set `ssh_keys`. */
+type Known = KnownKeys & { readonly isDeclared: boolean };
 
 interface FoundKey extends OwnedKey {
   readonly machine: MachineRecord;
@@ -60,17 +65,21 @@ function rightsOf(found: readonly FoundKey[]): string {
   return logins.map(([user, same]) => `${user} on ${rangeOf(same)}`).join(', ');
 }
 
-function endOf(key: FoundKey, found: readonly FoundKey[], { listed }: KnownKeys): Command | string {
+function endOf(key: FoundKey, found: readonly FoundKey[], { listed, isDeclared }: Known): Command | string {
   if (STATUS[key.owner] === 'withdrawn') return cmd`belt access finish`;
   if (key.owner in CLUSTER_KEYS) return cmd`belt ssh-key rotate`;
   if (key.owner === 'account') return 'Remove ssh_key_fingerprint from the settings, and run belt apply.';
   if (key.owner === 'foreign') return removalCommand([...new Set(found.map(({ machine }) => machine))], key);
 
   const others = listed.filter((line) => blobOf(line) !== key.blob);
-  return cmd`belt cluster update ssh_keys=${JSON.stringify(others)}`;
+  // A command with the other keys would add one of them again if that has been removed since this listing.
+  if (isDeclared) return 'Delete it from ssh_keys in the cluster file, and run belt apply.';
+  return others.length === 0
+    ? cmd`belt cluster update ssh_keys=`
+    : 'Run belt cluster update with only the other keys in ssh_keys.';
 }
 
-function holderOf(key: FoundKey, found: readonly FoundKey[], known: KnownKeys): Holder {
+function holderOf(key: FoundKey, found: readonly FoundKey[], known: Known): Holder {
   const comment = key.comment.replace(PERSONAL_MARK, '').trim().slice(0, COMMENT_MAX);
   return {
     who: CLUSTER_KEYS[key.owner] ?? (comment === '' ? 'unknown' : quotation(comment)),
@@ -109,7 +118,7 @@ function unreadIn(outcomes: readonly Outcome<unknown>[]): Unread[] {
 
 export async function readSshHolders({ ws, swarm }: Look): Promise<SshHolders> {
   const { files, state } = ws.cluster();
-  if (!existsSync(files.sshKey)) {
+  if (!existsSync(files.sshKey) || ownCertificate(files).role === 'reader') {
     const unread = [{ what: 'authorized_keys on the machines', why: 'this folder has no SSH key', isDenied: true }];
     return { cluster: [], personal: [], unread };
   }
@@ -128,7 +137,7 @@ export async function readSshHolders({ ws, swarm }: Look): Promise<SshHolders> {
     folders,
   ]);
 
-  const known = { ...(await knownKeys(ws)), folders: folderKeys };
+  const known = { ...(await knownKeys(ws)), folders: folderKeys, isDeclared: isSetByFile(ws, 'ssh_keys') };
   const read = outcomes.flatMap((outcome) => (outcome.ok ? outcome.value : []));
   const found = read.flatMap(({ machine, keys }) =>
     ownedKeys(machine, keys, known).map((key) => ({ ...key, machine })),

@@ -57,6 +57,7 @@ import { addStamps, stampData } from './stamp-data.ts';
 import { problemLine } from '../../../planning/problems/problem.ts';
 import { undoneProblem } from '../../backup-schedules/schedule-problems.ts';
 import { doWork } from '../../../workspace/withdrawals.ts';
+import { listDestination } from '../../backup-store/all-destinations.ts';
 import { noticeDockerKeys } from '../../access/notice-keys.ts';
 import { requireCurrentSshKey } from '../../../workspace/current-keys.ts';
 
@@ -120,6 +121,7 @@ export async function takeFullBackup(whole: Workspace, options: CreateOptions): 
     await shareKey(ws, destination, options.recipients);
 
     const recordDestination = async (): Promise<void> => {
+      await listDestination(ws, destination);
       rememberLocation(ws, destination, (run.state.schedule?.entry.to ?? destination.to) === destination.to);
       if (run.state.schedule === null) await shareDestination(ws, destination);
     };

@@ -11,6 +11,10 @@ import { readFactsCache } from '../../../workspace/facts/cache.ts';
 import { cmd } from '../../../errors.ts';
 import { formatCommand } from '../../../hint.ts';
 import { changesLine, currentLine, isOnLine, marksOf } from '../../../planning/backups/history.ts';
+import type { Facts } from '../../../planning/facts/fact.ts';
+import { retiredIn } from '../../../planning/facts/withdrawals.ts';
+import { keyIdOf } from '../../../swarm/backups/keys.ts';
+import { BACKUP_KEY } from '../../backup-store/backup-facts.ts';
 import { type Later, readLater, withLaterAccess } from './later-access.ts';
 
 /** Everything that is read and checked before the first change. */
@@ -54,7 +58,17 @@ export async function readRestoreInputs(
   const docker = choice.withoutServices ? null : state.backup.docker;
   const later = await readLater(ws, chosen, state.backup, choice);
   const backup = await withLaterAccess(ws, later, { ...state.backup, data, docker });
+  if (choice.id === 'latest') warnIfKeyReplaced(ws, later, backup.folder?.facts ?? {});
   return { ...chosen, ...state, backup, wanted, later };
+}
+
+function warnIfKeyReplaced(ws: WorkspaceView, { folders }: Later, facts: Facts): void {
+  const retired = retiredIn(facts, BACKUP_KEY);
+  if (folders.length > 0 && folders.every(({ destination }) => retired.includes(keyIdOf(destination.keys))))
+    ws.tell(
+      'old_backup',
+      'This backup key was replaced, so the destination may have newer backups. To restore those, pass the current backup.key with --identity.',
+    );
 }
 
 /** A backup that is older than this many intervals of its schedule may not be the cluster's last one. */
