@@ -14,6 +14,8 @@ export interface FileInFolder {
 export interface StoreLease {
   /** Aborts when the lease can no longer be renewed. */
   readonly lost: AbortSignal;
+  /** The directory of the previous holder. Null if there was none. */
+  readonly previousFolder: string | null;
   release(): Promise<void>;
 }
 
@@ -29,6 +31,8 @@ export interface KeyStore<Workspace, WorkspaceView> {
   leaseFromStore(ws: WorkspaceView, options: Omit<LeaseOptions, 'reconnect'>): Promise<StoreLease | null>;
   /** Updates the folder with what the lease's last holder has stored. */
   catchUp(ws: Workspace): Promise<void>;
+  /** Changes with the managers and the generation that the folder knows. */
+  managersDigest(ws: WorkspaceView): string;
   /** Marks the cluster as removed. Throws `partly`. */
   closeStore(ws: WorkspaceView): Promise<void>;
 }

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
 
-import { failureIn, isBeltError } from '../errors.ts';
+import { BeltError, cmd, failureIn, isBeltError } from '../errors.ts';
 import { userFolder } from '../files/user-folders.ts';
 import { requireOwnFolder } from '../files/own-folder.ts';
 import { clusterExists, type ClusterFiles, clusterFiles } from '../state/cluster.ts';
@@ -166,26 +166,42 @@ async function withStoreLease<T>(
   const store = hasStore(ws) ? await ws.ports.keyStore?.() : undefined;
   if (store === undefined) return action(leasedWorkspace(ws, ws.signal));
 
+  const managersBefore = store.managersDigest(ws);
   using graceful = withGracePeriod(ws);
   const lease = await store.leaseFromStore(graceful.ws, requestOf(ws, waitMs)).catch((error: unknown) => {
     const { code, message } = failureIn(error);
     if (!allowWithoutQuorum || ['locked', 'refused', 'interrupted'].includes(code)) throw error;
-    ws.tell('store_problem', `The store has granted no lease, so nothing keeps another member out: ${message}`);
+    ws.tell(
+      'store_problem',
+      `Failed to acquire the store's lease, so another member can change the cluster too: ${message}`,
+    );
     return null;
   });
   if (lease === null) return await action(leasedWorkspace(ws, ws.signal));
 
   try {
-    if (allowWithoutQuorum) return await action(leasedWorkspace(ws, ws.signal));
+    if (!allowWithoutQuorum) {
+      await store.catchUp(ws);
+      return await action(leasedWorkspace(ws, AbortSignal.any([ws.signal, lease.lost])));
+    }
 
-    await store.catchUp(ws);
-    return await action(leasedWorkspace(ws, AbortSignal.any([ws.signal, lease.lost])));
+    // This command has seen the cluster as it was before the last holder's recovery.
+    if (lease.previousFolder !== null && lease.previousFolder !== folderId(ws)) {
+      await store.catchUp(ws).catch(failureIn);
+      if (hasStore(ws) && store.managersDigest(ws) !== managersBefore) throw recoveredMeanwhile();
+    }
+    return await action(leasedWorkspace(ws, ws.signal));
   } finally {
     // The next holder must find this one's managers. The end of the command reports a failure.
     if (hasStore(ws) && !ws.signal.aborted) await store.uploadLocation(ws).catch(failureIn);
     await lease.release();
   }
 }
+
+const recoveredMeanwhile = (): BeltError =>
+  new BeltError('locked', 'Another member has changed the managers since this command began', {
+    hint: { commands: [cmd`belt swarm status`], text: 'Let their command finish, and rerun this one if necessary.' },
+  });
 
 /** The operator's name as the journal shows it. */
 const operatorOf = (files: ClusterFiles): string =>

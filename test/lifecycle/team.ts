@@ -135,7 +135,7 @@ function operations(random) {
       { belt: 'swarm nodes', by, exit: 0 },
       ...down(
         { belt: keyChange(), by, exit: 5 },
-        { belt: 'swarm replace mg1', by, exit: 3, prints: 'store has not learned' },
+        { belt: 'swarm replace mg1', by, exit: 3, prints: 'failed to update the store' },
       ),
       { belt: 'apply', by, exit: 0 },
     ],

@@ -39,6 +39,21 @@ test('the checkouts of a member share one certificate, and add no revision', SLO
   await team.job('ci', 'swarm nodes');
 });
 
+test('a damaged revision fails apply and doctor until it is deleted', SLOW, async () => {
+  await owner.done('apply --yes');
+  const [newest] = revisionsIn();
+  const damaged = newest.replace(/\d+(?=\.json$)/, (number) => number - 1);
+  writeFileSync(damaged, '{');
+
+  expect(await owner.belt('apply --yes')).toMatchObject({
+    code: 3,
+    stderr: expect.stringContaining('delete that file'),
+  });
+  expect(await owner.belt('doctor')).toMatchObject({ code: 1, stdout: expect.stringContaining('New checkouts') });
+  rmSync(damaged);
+  await owner.done('doctor');
+});
+
 test('a store that has lost the backup key takes no write, and never replaces that key', SLOW, async () => {
   const kept = revisionsIn();
   await owner.done('backup create --new-key');

@@ -30,3 +30,20 @@ test('a new checkout recovers a lost quorum after the second restore', { timeout
 
   await loseQuorumAndRecover();
 });
+
+test('of two recoveries at once, one restores and the other changes nothing', { timeout: 900_000 }, async () => {
+  const team = await startTeam({ workers: 0 });
+  onTestFinished(team.close);
+  await team.job('ci', 'apply --yes');
+  await team.job('ci', 'backup create');
+  await team.lose();
+
+  const recoveries = ['admin', 'bob'].map((who) => team.checkout(who).belt('recover --yes --allow-data-loss'));
+  const [winner, loser] = (await Promise.all(recoveries)).toSorted((one, other) => one.code - other.code);
+  expect(winner).toMatchObject({ code: 0 });
+  expect(loser).toMatchObject({ code: 5, stderr: expect.not.stringContaining('Restoring the swarm') });
+
+  await team.job('ci', 'apply --yes');
+  await team.job('ci', 'backup create');
+  expect(await readyNodes(team)).toEqual(['mg0', 'mg1', 'mg2']);
+});

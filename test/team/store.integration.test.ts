@@ -99,7 +99,7 @@ test('without its store, a folder keeps working and changes no key', SLOW, async
   try {
     expect((await owner.done('swarm nodes')).stderr).toContain("belt uses this folder's copy");
     const revoked = await owner.belt('certs revoke eve');
-    expect(revoked).toMatchObject({ code: 3, stderr: expect.stringContaining('the store has not learned') });
+    expect(revoked).toMatchObject({ code: 3, stderr: expect.stringContaining('failed to update the store') });
     for (const command of ['ssh-key rotate --yes', 'certs rotate --yes'])
       expect((await owner.belt(command)).code).toBe(5);
     expect((await team.checkout('ci').belt('apply --yes')).stderr).toContain('does not exist');

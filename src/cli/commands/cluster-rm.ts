@@ -15,7 +15,9 @@ const OPTIONS = {
   disks: oneOf(['keep', 'remove'], 'Keep or delete its cloud disks and their data (default: keep)'),
   'ignore-unreachable': flag('Remove even if a cloud is unreachable. Its machines stay billed'),
   'ignore-pending': flag('Remove even if an unfinished create may still produce machines, which stay billed'),
-  force: flag('Ignore data, unreachable clouds, pending and missing machines, and resources that cannot be removed'),
+  force: flag(
+    'Ignore data, unreachable clouds or stores, pending and missing machines, and resources that cannot be removed',
+  ),
   backups: oneOf(['keep', 'remove'], 'Keep or remove the local backups and their key (default: keep)'),
   snapshots: oneOf(
     ['keep', 'remove'],

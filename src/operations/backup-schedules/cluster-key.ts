@@ -11,6 +11,7 @@ import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { confirmFacts } from '../../workspace/facts/confirm.ts';
 import { withSwarm } from '../../workspace/swarm-session.ts';
 import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
+import { hasStore } from '../../workspace/write-keys.ts';
 import { cacheScheduled, KEY_FACT, learnBackupState, sharedKey, STORE_SECRET } from '../backup-store/backup-facts.ts';
 import type { WriterTarget } from '../backup-store/destination.ts';
 
@@ -68,10 +69,11 @@ export async function clusterIdentity(
 
 export function otherKeyError(ws: WorkspaceView, file: string): BeltError {
   const problem = existsSync(file) ? 'is a different key' : 'is missing';
+  const source = hasStore(ws) ? 'run belt apply in a folder that has it' : 'import an export with --with-keys';
   return new BeltError('refused', `Cluster ${ws.clusterName} already has a backup key, but ${file} ${problem}`, {
     hint: {
-      commands: [cmd`belt cluster export --help`],
-      text: 'Copy the key from your safe, or import an export with --with-keys. If the key is lost, pass --new-key to belt backup schedule or belt backup create.',
+      commands: [hasStore(ws) ? cmd`belt plan` : cmd`belt cluster export --help`],
+      text: `Copy the key from your safe, or ${source}. If the key is lost, pass --new-key to belt backup schedule or belt backup create.`,
     },
   });
 }

@@ -108,8 +108,7 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
     try {
       await destroyAll(ws, store, found, options);
       removeContext(ws, { cluster: name, clusterId: store.state.cluster.id });
-      const closeStore = async (): Promise<unknown> => (await ws.ports.keyStore?.())?.closeStore(ws);
-      if (hasStore(ws)) await attempt(ws, options.force, 'close the store', closeStore);
+      if (hasStore(ws)) await closeStore(ws, options);
       if (backups === 'keep') keepBackups(ws, found.cluster);
       forgetCluster(ws, name);
     } finally {
@@ -117,6 +116,25 @@ async function remove(ws: Workspace, options: RemoveClusterOptions): Promise<str
     }
   });
   return names;
+}
+
+async function closeStore(ws: Workspace, { force }: RemoveClusterOptions): Promise<void> {
+  const failure = await (await ws.ports.keyStore?.())?.closeStore(ws).catch(failureIn);
+  if (failure === undefined) return;
+
+  const message = `The machines are removed. ${failure.message}`;
+  if (!force)
+    throw new BeltError(failure.code, message, {
+      cause: failure,
+      hint: {
+        commands: [cmd`belt cluster rm ${ws.clusterName}`],
+        text: 'Run that here when the store is back, or add --force.',
+      },
+    });
+  ws.tell(
+    'left_behind',
+    `${message}. Checkouts will report a lost cluster. When the store is back, run belt doctor --adopt and then belt destroy in one of them.`,
+  );
 }
 
 /** Runs the guards, and builds the question. Ends a dry run. */

@@ -107,7 +107,7 @@ function memberLines(before: readonly Members[], after: Members): ResourceChange
 function fillingLines(entry: string, { state, from }: Target): ResourceChange[] {
   if (state === 'current') return [];
   if (state === 'new') return [{ ...changeOf(entry, `store the cluster's keys in ${entry}`), change: 'create' }];
-  if (state === 'rolled back') return [changeOf(entry, `write the rolled-back store ${entry} again from this folder`)];
+  if (state === 'rolled back') return [changeOf(entry, `repair the rolled-back store ${entry} from this folder`)];
   return [
     changeOf(entry, `move the store from ${from} to ${entry}, so that checkouts with the former one stop working`),
   ];
@@ -231,7 +231,19 @@ async function storeMembers(ws: Workspace, wanted: WantedStore): Promise<void> {
   if (target.state !== 'current') await fillStore(ws, { to, entry, team, replaced: target.replaced });
   else if (changesFromAll(knownMembers(ws), members).length > 0) {
     const resigns = knownMembers(ws).some((before) => leavingOperators(before, members).length > 0);
-    await changeStore(ws, { members, removal: team.removal, resigns }, STORE_WAIT_MS.required);
+    const failure = await changeStore(ws, { members, removal: team.removal, resigns }, STORE_WAIT_MS.required).catch(
+      failureIn,
+    );
+    ws.signal.throwIfAborted();
+    if (failure !== undefined)
+      throw new BeltError(
+        failure.code,
+        `Failed to change the members, so all of them keep their access: ${failure.message}`,
+        {
+          cause: failure,
+          hint: failure.hint ?? { rerun: true, text: 'First check the store and your write access to it.' },
+        },
+      );
   }
 
   noteFacts(ws, { [STORE_FACT]: { to: entry, members } });

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 
 import type { Sections } from '../../config/sections.ts';
 import { cmd } from '../../hint.ts';
+import { warning } from '../../planning/problems/problem.ts';
 import { clusterFiles } from '../../state/cluster.ts';
 import type { Swarm } from '../../swarm/client/swarm.ts';
 import type { ProblemCheck } from '../../workspace/problem-check.ts';
@@ -27,6 +28,20 @@ const removalCheck: ProblemCheck = {
       commands: [cmd`belt access finish`],
     }));
     return { problems };
+  },
+};
+
+/** This folder works from its cache, so only a new checkout would notice. */
+const storeCheck: ProblemCheck = {
+  scopes: ['store'],
+  run({ ws }) {
+    const failure = ws.unsaved.unusableStore;
+    if (failure === undefined) return { problems: [] };
+
+    const message = [`New checkouts cannot use the store: ${failure.message}`, failure.hint?.text ?? []]
+      .flat()
+      .join('. ');
+    return { problems: [{ ...warning('store', message, cmd`belt apply`), severity: 'critical' }] };
   },
 };
 
@@ -69,5 +84,5 @@ export const storeMembers: ResourceKind = {
   beforeRemoval: null,
   afterNodesChanged: null,
   duties: [],
-  problems: [removalCheck],
+  problems: [removalCheck, storeCheck],
 };

@@ -94,11 +94,13 @@ function requireStored(ws: Workspace, failure: BeltError | undefined): void {
 
   const cause = failure ?? (listClusters(ws.home).length > 0 ? ws.unsaved.unusableStore : undefined);
   if (cause === undefined) return;
-  throw new BeltError('partly', `The command has done its work, but the store has not learned that: ${cause.message}`, {
+
+  const remedy = cause.code === 'state_damaged' && cause.hint?.text ? `${cause.hint.text} ` : '';
+  throw new BeltError('partly', `The command has succeeded, but belt failed to update the store: ${cause.message}`, {
     cause,
     hint: {
       commands: [cmd`belt apply`],
-      text: 'Keep this directory, and run belt apply here once the store can be written.',
+      text: `${remedy}Keep this directory, and run belt apply here once the store can be written.`,
     },
   });
 }

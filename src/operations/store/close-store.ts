@@ -36,7 +36,7 @@ function notClosed(what: string, cause: BeltError): BeltError {
     cause,
     hint: {
       rerun: true,
-      text: 'Rerun the command when that store is back. If it is gone for good, delete its bucket, or create an empty directory in its place.',
+      text: 'Rerun the command when that store is back. A deleted bucket or an empty directory counts as closed.',
     },
   });
 }

@@ -26,7 +26,7 @@ import { agentCacheIn } from '../../swarm/client/agent-cache.ts';
 import { readFactsCache } from '../../workspace/facts/cache.ts';
 import { cacheFacts } from '../../workspace/facts/learn.ts';
 import type { FileInFolder } from '../../workspace/key-store-port.ts';
-import type { Workspace } from '../../workspace/workspace.ts';
+import type { Workspace, WorkspaceView } from '../../workspace/workspace.ts';
 import { hasStore, sharedStore } from '../../workspace/write-keys.ts';
 import type { Identities } from '../../swarm/recovery/backup-keys.ts';
 import { isStoreUrl } from '../backup-store/store-access.ts';
@@ -303,6 +303,8 @@ export async function catchUp(ws: Workspace): Promise<void> {
   if (cached !== null) await oneAtATime(ws, () => synchronize(ws, cached.to, null));
 }
 
+export const managersDigest = (ws: WorkspaceView): string => locationDigests(folderLocation(ws)).managers;
+
 /** Gives the store the cluster's current backup key, if only this folder has it. */
 async function returnBackupKey(ws: Workspace, stored: Bundle): Promise<void> {
   const { folder, backupKey } = ws.cluster().files;
@@ -355,7 +357,8 @@ async function useCache(ws: Workspace, to: string, failure: BeltError): Promise<
 
   const instead = exists ? "belt uses this folder's copy of the keys" : 'belt continues without it';
   ws.tell('store_problem', `Failed to open the store ${to}, so ${instead}: ${failure.message}`);
-  if (cached === null || failure.reason === ROLLED_BACK) ws.unsaved.unusableStore = failure;
+  if (cached === null || failure.reason === ROLLED_BACK || failure.code === 'state_damaged')
+    ws.unsaved.unusableStore = failure;
   if (cached === null) return;
 
   const own = await ownMember(ws, cached.members).catch(failureIn);

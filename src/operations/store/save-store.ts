@@ -238,9 +238,9 @@ export async function saveKeys(ws: WorkspaceView, keys: KeyChanges): Promise<voi
   if (failure === undefined) return;
 
   ws.signal.throwIfAborted();
-  throw new BeltError('refused', `A key only changes after the store has the new one. ${failure.message}`, {
+  throw new BeltError('refused', `No key was changed, because belt failed to write the store: ${failure.message}`, {
     cause: failure,
-    hint: failure.hint ?? { rerun: true },
+    hint: failure.hint ?? { rerun: true, text: 'First check the store and your write access to it.' },
   });
 }
 

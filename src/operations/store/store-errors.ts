@@ -8,7 +8,7 @@ export const ROLLED_BACK = 'rolled back';
 export const lostRevision = (to: string, revision: number): BeltError =>
   new BeltError('refused', `The store ${to} has lost revision ${revision}, which this folder has`, {
     reason: ROLLED_BACK,
-    hint: { commands: [cmd`belt apply`], text: 'That writes the store again from this folder.' },
+    hint: { commands: [cmd`belt apply`], text: 'That repairs the store from this folder.' },
   });
 
 const EVIDENCE: Readonly<Record<Outdated, string>> = {

@@ -51,7 +51,7 @@ export async function leaseFromStore(
 
     const head = await withinWait(own, to, STORE_WAIT_MS.optional, () => store.newest()).catch(failureIn);
     const isGone = head !== null && !isBeltError(head) && head.isRemoved && head.clusterId === tag.clusterId;
-    if (!isGone) return { lost: lease.lost, release };
+    if (!isGone) return { lost: lease.lost, previousFolder: lease.previousFolder, release };
 
     await release();
     throw removedMeanwhile(tag.cluster);
