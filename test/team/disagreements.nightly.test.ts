@@ -41,7 +41,7 @@ test('the checkouts of a member share one certificate, and add no revision', SLO
 
 test('a damaged revision fails apply and doctor until it is deleted', SLOW, async () => {
   await owner.done('apply --yes');
-  const [newest] = revisionsIn();
+  const newest = revisionsIn().find((file) => file.includes('/revisions/'));
   const damaged = newest.replace(/\d+(?=\.json$)/, (number) => number - 1);
   writeFileSync(damaged, '{');
 
