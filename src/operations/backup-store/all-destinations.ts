@@ -37,5 +37,4 @@ export async function listDestination(ws: WorkspaceView, { to, access }: OpenDes
   if (all.length < 2 || added.length === 0) return;
 
   await recordAccess(ws, { retired: { [DESTINATIONS]: added.map(canonicalJson) } });
-  ws.unsaved.hasAccessChange = true;
 }

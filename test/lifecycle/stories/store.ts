@@ -16,7 +16,7 @@ export const STORE_STORIES = {
     byBob(ok('backup verify')),
     assume({ storeFault: 'down' }),
     byBob(ok('swarm nodes', "this folder's copy")),
-    byBob(refused('certs rotate', 5, 'only changes after the store')),
+    byBob(refused('certs rotate', 5, 'No key was changed')),
   ],
   'with a store, no backup goes into the cache': [
     start('db'),
