@@ -203,6 +203,7 @@ describe('facts', { timeout: 300_000 }, () => {
     expect(await storedFacts(untouched)).toEqual({
       ...before,
       members_from: 'anywhere',
+      'retired-restored-ca': [expect.any(String)],
       generation: { number: expect.any(Number), hasAliases: false },
     });
     expect(await keysFor(workspaceIn(untouched))).toEqual([key]);

@@ -243,7 +243,7 @@ export class ClusterCalls {
   async demote({ node: ref, force }: CheckedParams<'nodes.demote'>, write: Write): Promise<Done> {
     const node = await this.#node(ref);
     if (node.role === 'worker') return { changed: false };
-    await this.#options.departure.requireQuorumWithout(node);
+    using _leaving = await this.#options.departure.requireQuorumWithout(node);
     await this.#stepAside(node);
     await this.#options.stepDown(node.id, write.deadline, force);
     await this.#roleChange(node, 'worker', 'demote', write);
@@ -267,7 +267,7 @@ export class ClusterCalls {
       );
     }
     if (group.status().membership.members.some(({ id }) => id === node.id)) {
-      await this.#options.departure.requireQuorumWithout(node);
+      using _leaving = await this.#options.departure.requireQuorumWithout(node);
       await this.#stepAside(node);
       await this.#options.stepDown(node.id, write.deadline, force);
       if (node.role === 'manager')

@@ -17,30 +17,41 @@ const CONTACT_WAIT = { forMs: 2_000, everyMs: 50 } as const;
 
 export class Departure {
   readonly #options: DepartureOptions;
+  /** The managers that have passed the check, and whose new role may not be recorded yet. */
+  readonly #leaving = new Set<{ readonly id: string }>();
 
   constructor(options: DepartureOptions) {
     this.#options = options;
   }
 
-  /** Throws `refused`, even with force, if the remaining managers would lack the quorum to commit the removal. */
-  async requireQuorumWithout(node: NodeRecord): Promise<void> {
+  /**
+   * Throws `refused`, even with force, if the remaining managers would lack the quorum to commit the removal. Other
+   * checks count the node as removed until the result is disposed.
+   */
+  async requireQuorumWithout(node: NodeRecord): Promise<Disposable> {
     const { clock, signal } = this.#options;
     const end = clock.monotonic() + CONTACT_WAIT.forMs;
     for (;;) {
       const error = this.#quorumErrorWithout(node);
-      if (error === null) return;
+      if (error === null) return this.#reserve(node);
       if (clock.monotonic() >= end || signal.aborted) throw error;
       await pause(clock, CONTACT_WAIT.everyMs, signal);
     }
+  }
+
+  #reserve({ id }: NodeRecord): Disposable {
+    const entry = { id };
+    this.#leaving.add(entry);
+    return { [Symbol.dispose]: () => void this.#leaving.delete(entry) };
   }
 
   #quorumErrorWithout(node: NodeRecord): BeltError | null {
     const view = this.#options.view();
     const { nodes } = view.state.tables;
     // A manager that is already leaving counts as removed, so consecutive demotions are checked together.
-    const voters = managerRows(view).filter(
-      ({ id, voter }) => voter && (id === node.id || nodes.get(id)?.role === 'manager'),
-    );
+    const stays = (id: string): boolean =>
+      nodes.get(id)?.role === 'manager' && !this.#leaving.values().some((one) => one.id === id);
+    const voters = managerRows(view).filter(({ id, voter }) => voter && (id === node.id || stays(id)));
     const left = voters.filter(({ id }) => id !== node.id);
     if (left.length === voters.length) return null;
     if (left.length === 0)

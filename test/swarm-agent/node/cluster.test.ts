@@ -252,9 +252,10 @@ describe('a cluster of agents', () => {
       async () => (await harness.nodes(mg0!)).find(({ name }) => name === 'mg3')?.managerStatus === 'unreachable',
       'mg3 is seen to be gone',
     );
-    await Promise.allSettled(
+    const results = await Promise.allSettled(
       ['mg1', 'mg2'].map((node) => harness.client.cluster([mg0!.endpoint], 'nodes.demote', { node })),
     );
+    expect(results.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: { code: 'refused' } }]);
     await until(
       async () => (await harness.client.cluster([mg0!.endpoint], 'cluster.status', {})).managers.length === 3,
       'one of them has gone',
@@ -264,11 +265,10 @@ describe('a cluster of agents', () => {
       set: { still: 'here' },
     });
     expect(changed).toBe(true);
-    // The other follows when the third is back.
     await harness.start(mg3!);
     await until(
       async () => (await harness.nodes(mg0!)).every(({ becoming }) => becoming === null),
-      'both have gone, or one was refused',
+      'no role change is left',
     );
   });
 
