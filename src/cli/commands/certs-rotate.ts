@@ -18,5 +18,9 @@ export const command = defineCommand({
     });
     if (left !== null) throw left;
     if (!hasStore(ctx)) ctx.ui.note('Other operators need a new belt cluster export.');
+    ctx.ui.warn(
+      'State files of belt 0.8 or earlier are no longer accepted. Without a schedule, take a new backup now: belt backup create',
+      'old_backup',
+    );
   },
 });
