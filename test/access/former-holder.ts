@@ -36,11 +36,11 @@ async function callsAgent({ name, host }, identity) {
   }
 }
 
-async function logsIn({ host, sshPort }, keyFile) {
+async function logsIn({ host, sshPort, sshUser = 'root' }, keyFile) {
   const options = ['IdentitiesOnly=yes', 'BatchMode=yes', 'StrictHostKeyChecking=no', 'UserKnownHostsFile=/dev/null'];
   const args = ['-F', 'none', '-i', keyFile, '-p', String(sshPort), ...options.flatMap((one) => ['-o', one])];
   try {
-    await run('ssh', [...args, `root@${host}`, 'true']);
+    await run('ssh', [...args, `${sshUser}@${host}`, 'true']);
     return true;
   } catch (error) {
     if (!/Permission denied|Connection refused|No route to host/.test(error.stderr)) throw error;

@@ -55,10 +55,11 @@ class History {
     this.holder.copyFolder(this.checkout.keys);
     expect([0, 3], stderr).toContain(code);
 
-    const machines = (await this.team.list()).map(({ name, publicIpv4, sshPort }) => ({
+    const machines = (await this.team.list()).map(({ name, publicIpv4, sshPort, sshUser }) => ({
       name,
       host: publicIpv4,
       sshPort,
+      sshUser,
     }));
     const access = JSON.parse(stdout.slice(0, stdout.indexOf('\n}') + 2));
     expect(await this.holder.findLies(access, machines), `${this.log.slice(-6).join('\n')}\n${stdout}`).toEqual([]);

@@ -15,7 +15,7 @@ vi.mock('../../src/operations/controller/install-controller.ts', () => ({ tryUpd
 vi.mock('../../src/operations/tokens/manage-tokens.ts', () => ({ warnOfEndingTokens: async () => undefined }));
 vi.mock('../../src/operations/invitations/manage-invitations.ts', () => ({
   warnOfEndingInvitations: async () => [],
-  tryRevokingInvitations: async () => null,
+  revokeInvitations: async () => undefined,
 }));
 
 test.each([
