@@ -31,7 +31,7 @@ export function observe({
     return { text: name in records ? JSON.stringify(records[name]) : null, revision: 1, now };
   };
   const context = checkContext({
-    ws: { ports: { env: {}, now: () => now }, home: { folder: '/nowhere' }, clusterName: 'shop' },
+    ws: { ports: { env: {}, now: () => now }, home: { folder: '/nowhere' }, clusterName: 'shop', unsaved: {} },
     swarm: { cluster, healths: async () => healths, cache: { bootstrapped: [] } },
     status: { ...STATUS, ...status },
     isThorough: false,
