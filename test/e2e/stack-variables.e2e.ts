@@ -156,7 +156,7 @@ describe.skipIf(skipReason !== null)('a project with stored variables', () => {
 
     await expect(valuesOf({})).rejects.toMatchObject({
       code: 'usage',
-      message: expect.stringMatching(/for PASSWORD\./),
+      message: expect.stringMatching(/^PASSWORD in your shell differs/),
     });
     expect(await valuesOf({ variables: 'stored' })).toBe('web:7,live,live,live');
     expect(await valuesOf({ choose: async (preference) => preference.default })).toBe('web:7,live,live,live');

@@ -114,7 +114,7 @@ test('managers that took the places of all that were remembered are found, and a
     warn: (message) => void warnings.push(message),
   });
   expect((await swarm.cluster('cluster.nodes', {})).nodes.map(({ name }) => name)).toEqual(['mg0']);
-  expect(warnings).toEqual([expect.stringContaining('Using mg0')]);
+  expect(warnings).toEqual([expect.stringContaining('now report: mg0')]);
   await expect(swarm.cluster('ca.rotate', { certificate: 'no', key: 'SECRET' })).rejects.toMatchObject({
     code: 'refused',
   });

@@ -36,7 +36,7 @@ import { captureSwarm, missingCaKey } from '../../backup-schedules/capture-swarm
 import { confirmColdCopy, type CopyOptions } from '../../backup-schedules/copy-docker.ts';
 import { type BackupRun, withBackupRun } from '../../backup-schedules/backup-run.ts';
 import { captureSetup, readSetupAhead } from './capture-setup.ts';
-import { rememberLocation, shareKey } from '../../backup-store/destination.ts';
+import { baseOf, rememberLocation, shareKey } from '../../backup-store/destination.ts';
 import type { ClusterSetup } from '../../backup-store/cluster-setup.ts';
 import { lostImages, type SavedImages, saveImages } from '../data/image-layers.ts';
 import { type BackupDraft, partFailure, saveData, type SaveRun } from './save-data.ts';
@@ -175,8 +175,11 @@ export async function writeFullBackup(
     newest && backupCondition(newest) !== 'complete' && Math.abs(startedAt - newest.manifest.takenAt) < resumeMs
       ? newest
       : undefined;
+  // The folder of a new key is empty, but its backups are listed with those of the former key.
+  const { last } = base.state;
+  const previous = last !== null && baseOf(last.to) === baseOf(base.destination.to) ? last.id : '';
   const id = nextBackupId(
-    [newest?.manifest.id ?? '', ...opened.unreadable.map((one) => one.id)].sort().at(-1),
+    [previous, newest?.manifest.id ?? '', ...opened.unreadable.map((one) => one.id)].sort().at(-1),
     startedAt,
   );
   const takenAt = resumed?.manifest.takenAt ?? startedAt;
