@@ -40,7 +40,7 @@ export const STORE_HEADER = {
   removal: v.nullable(Removal),
   issued: v.optional(v.array(IssuedCertificate), []),
   unlisted: v.optional(v.array(UnlistedReader), []),
-  /** The former stores that do not say yet that the cluster has left them. */
+  /** The former stores that are not marked as closed yet. */
   unclosed: v.optional(v.array(v.string()), []),
 } as const;
 

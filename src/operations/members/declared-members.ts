@@ -32,9 +32,9 @@ import { certificateToStore, ensureMemberCertificate } from '../store/member-cer
 import { closeFormerStores, giveUpStore } from '../store/close-store.ts';
 import { fillStore, readTarget, type Target, type Team } from '../store/fill-store.ts';
 import { askManagers } from '../store/outdated.ts';
-import { rolledBack } from '../store/store-errors.ts';
+import { rolledBack, writeHint } from '../store/store-errors.ts';
 import { isUsableKey, type Revision } from '../store/revision.ts';
-import { changeStore } from '../store/save-store.ts';
+import { changeStore, type StoreChange } from '../store/save-store.ts';
 import { ownMember, refuseFile, STORE_WAIT_MS, withStore } from '../store/store-client.ts';
 import { finishRemoval, removalFor, revokeLeavers as revokeListed } from './remove-members.ts';
 import { ownRecipient } from '../keys/own-identity.ts';
@@ -223,6 +223,15 @@ async function teamOf(ws: Workspace, { to, members }: WantedStore, { from, repla
   };
 }
 
+async function saveMembers(ws: Workspace, change: StoreChange): Promise<void> {
+  const failure = await changeStore(ws, change, STORE_WAIT_MS.required).catch(failureIn);
+  ws.signal.throwIfAborted();
+  if (failure === undefined) return;
+
+  const message = `Failed to change the members, so all of them keep their access: ${failure.message}`;
+  throw new BeltError(failure.code, message, { cause: failure, hint: writeHint(failure) });
+}
+
 async function storeMembers(ws: Workspace, wanted: WantedStore): Promise<void> {
   const { to, entry, members } = wanted;
   const target = await readTarget(ws, to);
@@ -231,19 +240,7 @@ async function storeMembers(ws: Workspace, wanted: WantedStore): Promise<void> {
   if (target.state !== 'current') await fillStore(ws, { to, entry, team, replaced: target.replaced });
   else if (changesFromAll(knownMembers(ws), members).length > 0) {
     const resigns = knownMembers(ws).some((before) => leavingOperators(before, members).length > 0);
-    const failure = await changeStore(ws, { members, removal: team.removal, resigns }, STORE_WAIT_MS.required).catch(
-      failureIn,
-    );
-    ws.signal.throwIfAborted();
-    if (failure !== undefined)
-      throw new BeltError(
-        failure.code,
-        `Failed to change the members, so all of them keep their access: ${failure.message}`,
-        {
-          cause: failure,
-          hint: failure.hint ?? { rerun: true, text: 'First check the store and your write access to it.' },
-        },
-      );
+    await saveMembers(ws, { members, removal: team.removal, resigns });
   }
 
   noteFacts(ws, { [STORE_FACT]: { to: entry, members } });

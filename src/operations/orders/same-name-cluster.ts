@@ -12,13 +12,17 @@ import { clusterDrivers } from '../../workspace/inventory/clouds.ts';
 import type { WorkspaceView } from '../../workspace/workspace.ts';
 import { mayNameStore } from '../../workspace/key-store-port.ts';
 
-/** Throws `refused` if the cloud has another cluster of this name. `default` is exempt on drivers that cost nothing. */
+/** Several projects can have a cluster `default` on a driver that costs nothing. */
+const mayShareName = (ws: WorkspaceView, driver: Driver): boolean =>
+  ws.clusterName === DEFAULT_CLUSTER && !isBilled(driver.name);
+
+/** Throws `refused` if the cloud has another cluster of this name. */
 export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): Promise<void> {
   const name = ws.clusterName;
   const state = clusterExists(ws.home, name) ? viewCluster(ws.home, name) : null;
   const records = state === null ? [] : [...Object.values(state.machines), ...Object.values(state.orders)];
   if (records.some((record) => record.driver === driver.name)) return;
-  if (name === DEFAULT_CLUSTER && !isBilled(driver.name)) return;
+  if (mayShareName(ws, driver)) return;
   const existing = await listed(driver, { cluster: name, clusterId: null }, ws.signal);
   if (existing.length === 0) return;
   // A matching cluster ID means that this folder owns the machines and has only lost its records.
@@ -47,7 +51,7 @@ export async function refuseSameNameCluster(ws: WorkspaceView, driver: Driver): 
 
 /** The machines of another cluster with this name. Without a store, nothing stops two first applies at the same time. */
 export async function findOtherCluster(ws: WorkspaceView, driver: Driver): Promise<Machine[]> {
-  if (usesOwnServers(driver.name) || (ws.clusterName === DEFAULT_CLUSTER && !isBilled(driver.name))) return [];
+  if (usesOwnServers(driver.name) || mayShareName(ws, driver)) return [];
 
   const { state, tag } = ws.cluster();
   const named = await driver.list({ cluster: ws.clusterName, clusterId: null }, ws.signal);

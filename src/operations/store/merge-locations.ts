@@ -4,6 +4,8 @@
  * The folder remembers the digests on which both last agreed. The side that has changed a part since then has the newer
  * one, whatever its numbers say: a restored swarm may have a lower epoch than the lost one.
  */
+import { union } from 'es-toolkit';
+
 import { isCreatedAfter, isSameMachine } from '../../machines/identity.ts';
 import { newestFacts } from '../../planning/facts/fact.ts';
 import { mergeDeferred } from '../../planning/machines/deferred.ts';
@@ -38,8 +40,6 @@ function newerSide(sides: Sides, part: Part): Location {
   if (locationDigests(stored)[part] === base?.[part]) return own;
   return laterSide(sides);
 }
-
-const union = (a: readonly string[], b: readonly string[]): string[] => [...new Set([...a, ...b])];
 
 /** The names under which `other` has the better record: a machine that `main` lacks, or one that replaced it. */
 function newerMachines(main: ClusterState, other: ClusterState): Set<string> {

@@ -35,6 +35,7 @@ import {
   otherStoreError,
   removedMeanwhile,
   rolledBack,
+  writeHint,
 } from './store-errors.ts';
 
 const queues = new WeakMap<object, LimitFunction>();
@@ -240,7 +241,7 @@ export async function saveKeys(ws: WorkspaceView, keys: KeyChanges): Promise<voi
   ws.signal.throwIfAborted();
   throw new BeltError('refused', `No key was changed, because belt failed to write the store: ${failure.message}`, {
     cause: failure,
-    hint: failure.hint ?? { rerun: true, text: 'First check the store and your write access to it.' },
+    hint: writeHint(failure),
   });
 }
 

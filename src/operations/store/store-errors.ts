@@ -1,5 +1,6 @@
 /** The errors of a store that contradicts a folder or the managers. */
 import { BeltError, cmd } from '../../errors.ts';
+import type { Hint } from '../../hint.ts';
 import type { Outdated } from './outdated.ts';
 
 /** The reason of the errors that `belt apply` in a current folder repairs. */
@@ -52,3 +53,7 @@ export const removedMeanwhile = (cluster: string): BeltError =>
   new BeltError('refused', `Another member has removed cluster ${cluster} since this command began`, {
     hint: cmd`belt cluster ls`,
   });
+
+/** A bucket's own error has no advice. */
+export const writeHint = ({ hint }: BeltError): Hint =>
+  hint ?? { rerun: true, text: 'First check the store and your write access to it.' };

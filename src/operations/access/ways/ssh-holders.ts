@@ -71,12 +71,11 @@ function endOf(key: FoundKey, found: readonly FoundKey[], { listed, isDeclared }
   if (key.owner === 'account') return 'Remove ssh_key_fingerprint from the settings, and run belt apply.';
   if (key.owner === 'foreign') return removalCommand([...new Set(found.map(({ machine }) => machine))], key);
 
-  const others = listed.filter((line) => blobOf(line) !== key.blob);
-  // A command with the other keys would add one of them again if that has been removed since this listing.
   if (isDeclared) return 'Delete it from ssh_keys in the cluster file, and run belt apply.';
-  return others.length === 0
-    ? cmd`belt cluster update ssh_keys=`
-    : 'Run belt cluster update with only the other keys in ssh_keys.';
+  if (listed.every((line) => blobOf(line) === key.blob)) return cmd`belt cluster update ssh_keys=`;
+
+  // A command with the other keys would add one of them again if that has been removed since this listing.
+  return 'Run belt cluster update with only the other keys in ssh_keys.';
 }
 
 function holderOf(key: FoundKey, found: readonly FoundKey[], known: Known): Holder {
