@@ -73,3 +73,9 @@ test.for([
   expect(Object.keys(JSON.parse(text))).toEqual(expect.arrayContaining(Object.keys(record)));
   expect(text).not.toContain(SECRET);
 });
+
+test("a reader sees an invitation without its token's hash", async () => {
+  const stored = { version: 1, invitations: [{ id: 'a1', hash: SECRET, uses: 2 }] };
+  const { text } = await readNoteAsReader('invitations', async () => ({ text: JSON.stringify(stored), revision: 1 }));
+  expect(JSON.parse(text)).toEqual({ version: 1, invitations: [{ id: 'a1', hash: '', uses: 2 }] });
+});
